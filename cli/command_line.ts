@@ -20,7 +20,7 @@ interface CommandEntry {
   readonly load: () => Promise<Definition>;
 }
 
-/** In the order in which `detcd --help` shows them. */
+/** All commands, in the order in which `detcd --help` shows them. */
 export const commands: readonly CommandEntry[] = [
   {
     name: 'list',
@@ -148,7 +148,8 @@ export function runLoaded(
     .configureOutput({
       writeOut: printOut,
       writeErr: printError,
-      // A misplaced or misspelt --db would otherwise echo the database's password.
+      // Hide the rest of any URL in the message. A misplaced or misspelt --db would otherwise echo the
+      // database's password.
       outputError: (text) => printError(text.replace(/:\/\/.*'/, "://...'")),
     })
     .showHelpAfterError('`detcd --help` lists the commands.')
@@ -171,12 +172,16 @@ export function runLoaded(
   }
 }
 
-/** Prints a usage error without its stack and returns the exit code. Rethrows our own bugs. */
+/**
+ * Prints a usage error without its stack and returns the exit code. Rethrows any other error, which is a bug
+ * in detcd.
+ */
 function reportError(error: unknown): number {
   // Commander has printed the error or the help already.
   if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.passed : exitCodes.usage;
   if (!(error instanceof Error)) throw error;
-  // By name, because a scenario's file may import another copy of detcd.
+  // Also check the error's name: a scenario file may import another copy of detcd, whose UsageError fails
+  // `instanceof`.
   const message =
     error instanceof UsageError || error.name === 'UsageError' ? error.message : describeInputError(error);
   if (message === null) throw error;

@@ -124,7 +124,10 @@ function asJson({ bug, finding }: GalleryEntry): object {
   };
 }
 
-/** Runs a bug's script. Finding the bug is the goal here, so that exits with 0. */
+/**
+ * Runs the script that reproduces a bug. Exits with 0 if the checker catches the bug, since that is the goal
+ * here.
+ */
 function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }): number {
   const [bug, ...more] = bugsNamed(name);
   if (bug === undefined || more.length > 0) {
@@ -304,7 +307,7 @@ ${rows.join('\n')}
 }
 
 interface HuntOptions {
-  /** Runs for each bug. */
+  /** The most runs to try for each bug. */
   readonly runs: number;
   readonly jobs: number;
   /** Wall time after which a run is aborted, in milliseconds. */
@@ -332,7 +335,10 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
   return targets.flatMap(({ bug }) => findings.get(bug.id) ?? []);
 }
 
-/** Runs seeds until the bug's own check fails. Other violations, and runs that throw, do not count. */
+/**
+ * Searches for one injected bug: runs random seeds until the check that should catch it fails. Other
+ * violations, and runs that throw, do not count.
+ */
 async function hunt({ bug, script }: HuntTarget, runner: Runner, runs: number): Promise<HuntResult> {
   const startMs = performance.now();
   let made = 0;

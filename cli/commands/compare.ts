@@ -53,7 +53,10 @@ function comparisonNamed(name: string): Comparison {
   );
 }
 
-/** Prints each row as soon as it is computed, which is why the first column has a fixed width. */
+/**
+ * Prints one comparison as a table. Each row appears as soon as it is computed, so the first column has a
+ * fixed width.
+ */
 function show({ description, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
   const style = styleFor(process.stdout);
   const line = (cells: readonly string[]): string =>

@@ -85,7 +85,10 @@ function writeWhole(file: number, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
 }
 
-/** Writes a single gzip stream, because browsers cannot read concatenated ones. */
+/**
+ * Returns the trace as gzipped JSON lines. It is one gzip stream, because browsers cannot read concatenated
+ * streams.
+ */
 function gzippedLines(file: RunFile): Uint8Array[] {
   const chunks: Buffer[] = [];
   for (const chunk of jsonLines(file)) chunks.push(Buffer.from(chunk));

@@ -146,8 +146,9 @@ function firstDifferentText(a: readonly string[], b: readonly string[]): number 
 }
 
 /**
- * Returns the first event before `end` whose description differs, or null. Strings are numbered in order of
- * first use, so only events that use index `text` or a later one need to be compared.
+ * Returns the first event before `end` that has the same numeric fields in both traces but refers to
+ * different strings, or null. `text` is the first index at which the string tables differ, so only events
+ * that use that index or a later one are compared.
  */
 function firstTextUse(a: RunFile, b: RunFile, text: number, end: number): number | null {
   if (text >= Math.min(a.trace.strings.length, b.trace.strings.length)) return null;

@@ -40,7 +40,8 @@ function alarmsOutput(response: AlarmResponse): CtlOutput {
   const { header, alarms } = response;
   return messageOutput(schema.alarmResponse, response, {
     simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
-    // etcd sends no header here, which makes etcdctl panic with `-w fields`.
+    // etcd sends no header in an alarm response, so print one only if it is there. etcdctl panics in this
+    // case with `-w fields`.
     fields: () =>
       join([
         ...(header === undefined ? [] : [headerFields(header)]),

@@ -1,6 +1,6 @@
 /**
- * `check perf` and `check datascale` write a load and report whether the cluster kept up. Write n is due n /
- * rate seconds after the first, regardless of how long earlier writes took.
+ * `check perf` and `check datascale` write many keys and report whether the cluster kept up. Writes follow a
+ * fixed schedule: the nth write is due `n / rate` seconds after the first, however long earlier writes took.
  */
 import { randomBytes } from 'node:crypto';
 import { get as getPlain, type IncomingMessage } from 'node:http';
@@ -40,7 +40,7 @@ function loadOf<Load>(ctl: Ctl, loads: Readonly<Record<string, Load>>): Load {
   return load;
 }
 
-/** Requires the prefix to be empty, because the check deletes all keys under it afterwards. */
+/** Fails if any key exists under the prefix, because the check deletes all keys under it afterwards. */
 async function checkNoKeys(client: CtlClient, prefix: string): Promise<void> {
   const key = fromText(prefix);
   const { kvs } = await client.call('range', { key, range_end: prefixEnd(key), limit: 1 });
@@ -120,7 +120,10 @@ const datascale: CtlCommand = {
   },
 };
 
-/** Tests pass shorter `loads`. */
+/**
+ * Returns the `check` subcommands. `loads` are the workloads of `check perf`, which tests replace with
+ * shorter ones.
+ */
 export function checkCommands(loads: Readonly<Record<string, CheckLoad>> = perfLoads): readonly CtlCommand[] {
   return [perfCommand(loads), datascale];
 }
@@ -170,7 +173,10 @@ interface LoadResult {
   readonly failures: ReadonlyMap<string, number>;
 }
 
-/** One HTTP/2 connection typically allows about 100 concurrent requests. */
+/**
+ * The concurrent writers that share one connection. An HTTP/2 connection typically allows about 100
+ * concurrent requests.
+ */
 const writersPerConnection = 50;
 const barEveryMs = 200;
 const millisecondsPerSecond = 1000;
@@ -215,7 +221,10 @@ async function runLoad(ctl: Ctl, prefix: string, load: CheckLoad): Promise<LoadR
   return { tookMs: elapsedMs(), latenciesMs, failures };
 }
 
-/** Draws ` 3 / 60    5.00%`. Counts seconds for a timed load and writes otherwise. */
+/**
+ * Returns a function that redraws the progress line, such as ` 3 / 60    5.00%`. It counts seconds for a
+ * timed workload, and writes otherwise.
+ */
 function progressBar(
   ctl: Ctl,
   load: CheckLoad,

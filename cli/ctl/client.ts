@@ -68,7 +68,7 @@ export class CtlClient {
   private readonly waiting = new Map<WaitId, (result: unknown) => void>();
   private token: ByteString | undefined;
 
-  /** Connects lazily. Throws CtlFailure if the TLS files are invalid. */
+  /** Creates the client. It connects on the first request. Throws CtlFailure if the TLS files are invalid. */
   constructor(options: ConnectOptions) {
     const { dialTimeoutMs, keepaliveMs, keepaliveTimeoutMs, commandTimeoutMs: timeoutMs } = options;
     this.endpoints = options.endpoints.map(parseEndpoint);
@@ -98,7 +98,7 @@ export class CtlClient {
     resolve?.(result);
   }
 
-  /** Runs a script. */
+  /** Runs a generator script from `api` or from a recipe, and resolves with its result. */
   async run<Result>(task: Task<Result>): Promise<Result> {
     let next = task.next();
     while (next.done !== true) {
@@ -111,7 +111,7 @@ export class CtlClient {
     return next.value;
   }
 
-  /** Rejects with CallFailure. */
+  /** Sends one request and resolves with the response body. Rejects with CallFailure if it fails. */
   async call<Kind extends RequestKind>(kind: Kind, body: RequestBodies[Kind]): Promise<ResponseBodies[Kind]> {
     const outcome = await this.run(this.api.call(requestOf(kind, body)));
     if (outcome.status !== 'ok') throw new CallFailure(outcome);
@@ -205,7 +205,7 @@ class GrpcPorts implements ClientPorts {
     });
   }
 
-  /** Opens a new LeaseKeepAlive stream for each renewal. */
+  /** Renews a lease once. LeaseKeepAlive is a streaming RPC, so this opens a new stream for each renewal. */
   private keepAlive(
     channel: Channel,
     attempt: RequestId,

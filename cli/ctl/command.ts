@@ -22,7 +22,7 @@ export interface Ctl {
 }
 
 export interface ConnectChoice {
-  /** Default: --endpoints. */
+  /** The endpoints to connect to. Default: --endpoints. */
   readonly endpoints?: readonly string[];
   /** Default: the global TLS flags. */
   readonly tls?: TlsChoice;
@@ -41,7 +41,7 @@ export interface CtlArguments {
 export interface CtlCommand {
   /** One or two words, such as `put` or `lease grant`. */
   readonly name: string;
-  /** Aliases. */
+  /** Other names for the command, such as `compact` for `compaction`. */
   readonly aliases?: readonly string[];
   /** The argument syntax, for the help. */
   readonly usage: string;

@@ -26,7 +26,7 @@ export interface Endpoint {
   readonly text: string;
   /** The gRPC target string. */
   readonly target: string;
-  /** Null if the endpoint has no scheme. */
+  /** Whether the URL's scheme asks for TLS. Null if the endpoint has no scheme. */
   readonly isSecure: boolean | null;
 }
 
@@ -131,10 +131,13 @@ export function errorOf(failure: object): ErrorResponse {
 const reconnectMs = 100;
 const reconnectMsMax = 1000;
 
-/** etcd closes connections that ping too often. Go's client has the same minimum. */
+/**
+ * The shortest interval between keepalive pings, as in etcd's Go client. etcd closes connections that ping
+ * too often.
+ */
 const keepaliveMsMin = 10_000;
 
-/** Turns off grpc-js's own logging. Skipped with --debug. */
+/** Turns off grpc-js's own logging. It is not called with --debug. */
 export function silenceGrpc(): void {
   setLogVerbosity(logVerbosity.NONE);
   // grpc-js sets the TLS server name even for an IP address, which makes Node print a deprecation warning.

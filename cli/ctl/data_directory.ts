@@ -41,7 +41,7 @@ interface Restore {
   /** The complete, verified database file. */
   readonly database: Uint8Array;
   readonly dataDirectory: string;
-  /** Empty for the default location inside the data directory. */
+  /** The WAL directory, or an empty string for the default location inside the data directory. */
   readonly walDirectory: string;
   readonly name: string;
   readonly cluster: readonly NamedPeer[];
@@ -206,7 +206,7 @@ export async function defragmentDirectory(directory: string, onWait: (path: stri
   }
 }
 
-/** Returns null if another process holds the lock. */
+/** Locks the data directory. Returns null if another process holds the lock. */
 function takeLock(directory: string): DataLock | null {
   try {
     return DataLock.take(directory);

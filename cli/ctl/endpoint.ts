@@ -42,7 +42,10 @@ async function callOne<Result>(
   }
 }
 
-/** Calls each endpoint in turn and prints failures to stderr. `failure` is the last error message. */
+/**
+ * Calls each endpoint in turn and prints failures to stderr. Returns the successful results, and the last
+ * error message as `failure` (null if all succeeded).
+ */
 async function callEach<Result>(
   ctl: Ctl,
   failureText: (endpoint: string) => string,
@@ -63,7 +66,8 @@ async function callEach<Result>(
 }
 
 /**
- * Exits with an error if any endpoint failed. Prints only `more`, since the failures are already on stderr.
+ * Ends the command with an error code if any endpoint failed. The failures are already on stderr, so only the
+ * optional message `more` is printed.
  */
 function endsWith(failure: string | null, more = ''): void {
   if (failure !== null) throw new CtlFailure(ctlExit.error, more);
@@ -187,11 +191,14 @@ export const endpointCommands: readonly CtlCommand[] = [
 interface EndpointHealth {
   readonly endpoint: string;
   readonly tookMs: number;
-  /** Empty if the endpoint is healthy. */
+  /** The error message, or an empty string if the endpoint is healthy. */
   readonly error: string;
 }
 
-/** As in etcdctl, the simple format goes to stderr instead (see `healthLine`). */
+/**
+ * Formats the results of `endpoint health` for stdout. The simple format is empty, because the command prints
+ * those lines to stderr, as etcdctl does (see `healthLine`).
+ */
 function healthOutput(list: readonly EndpointHealth[]): CtlOutput {
   return {
     simple: () => emptyByteString,

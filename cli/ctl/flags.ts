@@ -156,7 +156,7 @@ export function parseFlags(args: readonly string[], values: FlagValues): Positio
   return { words, beforeDash: words.length };
 }
 
-/** Returns the number of following arguments that the flag consumed. */
+/** Parses one `--name` flag. Returns 1 if it consumed the following argument as its value, otherwise 0. */
 function parseLong(arg: string, following: string | undefined, values: FlagValues): 0 | 1 {
   const equals = arg.indexOf('=');
   const name = equals < 0 ? arg.slice(2) : arg.slice(2, equals);

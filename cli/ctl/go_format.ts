@@ -79,7 +79,7 @@ export function humanBytes(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : halfToEven(value)} ${sizeUnits[unit]}`;
 }
 
-/** Go's %.0f. */
+/** Rounds to the nearest integer, and ties to the even one, like Go's `%.0f`. */
 function halfToEven(value: number): number {
   const below = Math.floor(value);
   if (value - below === 0.5) return below % 2 === 0 ? below : below + 1;

@@ -26,19 +26,19 @@ function within(value: bigint, min: bigint, max: bigint, text: string, reader: s
   throw new ValueError(`strconv.${reader}: parsing ${quoted(text)}: value out of range`);
 }
 
-/** Throws ValueError. */
+/** Parses `text` as Go's strconv package does. Throws ValueError with Go's message if it is invalid. */
 export function parseInt64(text: string, radix: 10 | 16 = 10): bigint {
   return within(parseDigits(text, radix, 'ParseInt'), int64Min, int64Max, text, 'ParseInt');
 }
 
-/** Throws ValueError. */
+/** Parses `text` as Go's strconv package does. Throws ValueError with Go's message if it is invalid. */
 export function parseUint64(text: string, radix: 10 | 16 = 10): bigint {
   if (text.startsWith('-') || text.startsWith('+'))
     throw new ValueError(`strconv.ParseUint: parsing ${quoted(text)}: invalid syntax`);
   return within(parseDigits(text, radix, 'ParseUint'), 0n, uint64Max, text, 'ParseUint');
 }
 
-/** Throws ValueError. */
+/** Parses `text` as Go's strconv package does. Throws ValueError with Go's message if it is invalid. */
 export function parseBool(text: string): boolean {
   const value = booleanLiterals.get(text);
   if (value === undefined) throw new ValueError(`strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`);

@@ -27,7 +27,10 @@ export const putFlags = [
   boolFlag('prev-kv', 'print the previous key-value pair'),
 ];
 
-/** The request has no `value` if it is to be read from stdin. */
+/**
+ * Builds a put request from the arguments and flags. If no value was given, the request has none, and the
+ * caller reads it from stdin.
+ */
 export function putRequestOf(words: readonly string[], flags: FlagValues): PutRequest & { key: string } {
   const [key, value] = words;
   const ignoreValue = flags.isSet('ignore-value');

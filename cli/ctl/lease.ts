@@ -150,7 +150,10 @@ export const leaseCommands: readonly CtlCommand[] = [
   keepAlive,
 ];
 
-/** Most of the Go client's lease responses embed the header, so its fields appear at the top level. */
+/**
+ * Formats a JSON object with the header's fields at the top level, followed by `members`. Most lease
+ * responses of etcd's Go client embed the header like this.
+ */
 function flat(header: ResponseHeader, ...members: readonly string[]): string {
   return `{${[...goJsonMembers(responseHeader, header), ...members].join(',')}}`;
 }

@@ -44,7 +44,7 @@ async function until(ctl: Ctl, client: CtlClient, session: Session): Promise<'in
   }
 }
 
-/** Prints the owner's key-value pair. */
+/** Prints the key-value pair that represents the acquired lock or leadership. */
 async function showOwn(ctl: Ctl, client: CtlClient, { key }: Ownership): Promise<void> {
   const got = await client.call('range', { key });
   if (got.kvs.length === 0) throw new CtlFailure(ctlExit.error, 'lock lost on init');

@@ -26,7 +26,10 @@ import {
 import { hexId } from './go_format.ts';
 import { memberIdOf } from './arguments.ts';
 
-/** Requires a scheme, host and port, and no path, as etcd does. */
+/**
+ * Validates a peer URL as etcd does: it needs a scheme, host and port, and no path. Throws CtlFailure
+ * otherwise.
+ */
 function checkPeerUrl(text: string): void {
   const wrong = (reason: string): CtlFailure => new CtlFailure(ctlExit.error, `${reason}: ${text}`);
   const match = /^(https?|unixs?):\/\/([^/]*)(.*)$/.exec(text);

@@ -71,7 +71,10 @@ export function headerFields(header: ResponseHeader): ByteString {
   ]);
 }
 
-/** `prefix` is '' or 'Prev'. */
+/**
+ * Formats a key-value pair for `-w fields`. `prefix` starts each field name: '' for the current pair, or
+ * 'Prev' for the previous one.
+ */
 export function pairFields(prefix: string, kv: KeyValue): ByteString {
   return join([
     quotedFieldLine(`${prefix}Key`, kv.key),

@@ -7,7 +7,10 @@ import { printBytes, printOut } from '../../core/serve/host/printing.ts';
 import type { CtlIo } from './command.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 
-/** Opens stdin lazily, so that a command that does not read it leaves it to child programs. */
+/**
+ * Reads stdin by line or as a whole. It opens stdin only on first use, so that a command that does not read
+ * it leaves it to its child programs.
+ */
 class Input {
   private lines: string[] = [];
   private hasEnded = false;

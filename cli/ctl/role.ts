@@ -163,7 +163,7 @@ export function confirmationOutput(message: string, response: HeaderOnlyResponse
 
 const openEnd = '\0';
 
-/** `[a, b)`, or `[a, <open ended>`. */
+/** Formats a key range as etcdctl does: `[a, b)`, or `[a, <open ended>` if it has no end. */
 function rangeText(key: string, end: string): string {
   return end === openEnd ? `[${key}, <open ended>` : `[${key}, ${end})`;
 }

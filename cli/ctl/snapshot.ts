@@ -179,7 +179,10 @@ function writeAll(file: number, bytes: Uint8Array): void {
 }
 
 const hashBytes = 32;
-/** Page sizes are multiples of this, so a remainder of 32 bytes is the hash (etcd: snapshot.hasChecksum). */
+/**
+ * A database's size is a multiple of this. A file that is 32 bytes longer than such a multiple therefore ends
+ * with a SHA-256 (etcd: snapshot.hasChecksum).
+ */
 const sectorBytes = 512;
 
 function unreadable(reason: string): CtlFailure {
@@ -216,7 +219,7 @@ function checkedDatabase(file: Uint8Array, skipsHash: boolean): Uint8Array {
 interface SnapshotStatus {
   readonly hash: number;
   readonly revision: number;
-  /** The total across all buckets. */
+  /** The number of keys in all buckets together. */
   readonly keys: number;
   readonly bytes: number;
 }

@@ -38,8 +38,8 @@ interface WatchSpec {
 type Environment = Ctl['io']['environment'];
 
 /**
- * Arguments before `--` are keys, and those after it are the program. The keys may come from the environment
- * instead.
+ * Builds the watch from the command line. Arguments before `--` are the key and range end, and those after it
+ * are the program to run for each event. The key and range end may come from environment variables instead.
  */
 function watchedOf(
   { words, beforeDash }: CtlArguments,
@@ -126,7 +126,10 @@ async function begin(client: CtlClient, printer: Printer, { options, program }: 
   void drain(client, handle);
 }
 
-/** Discards the handle's responses so that they don't accumulate. `Printer` receives them separately. */
+/**
+ * Reads and discards the watch's updates, so that they don't accumulate. `Printer` gets the same responses as
+ * the client's observer.
+ */
 async function drain(client: CtlClient, handle: WatchHandle): Promise<void> {
   for (;;) {
     const update = await client.run(handle.next(drainMs));

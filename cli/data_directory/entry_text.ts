@@ -55,7 +55,7 @@ function changeName(number: number): string {
   return changeNames[number] ?? `change of type ${number}`;
 }
 
-/** raftpb.ConfChange; its context is the member as JSON. */
+/** Formats a raftpb.ConfChange. Its context field holds the member as JSON. */
 function confChange(data: Uint8Array): string {
   const reader = new ProtobufReader(data);
   let type = 0;
@@ -99,7 +99,10 @@ function singleChange(reader: ProtobufReader): string {
   return `${changeName(type)} ${hexId(node)}`;
 }
 
-/** Larger than the usual limit, so that all of a member's URLs are printed. */
+/**
+ * The most bytes of a conf change's context to print. It is above the usual limit for values, so that all of
+ * a member's URLs appear.
+ */
 const contextBytesMax = 512;
 
 function formatContext(bytes: Uint8Array): string {
@@ -110,7 +113,7 @@ function formatContext(bytes: Uint8Array): string {
 const headerField = 100;
 const idField = 1;
 
-/** etcdserverpb.InternalRaftRequest. */
+/** Formats an etcdserverpb.InternalRaftRequest, followed by its user if it has one. */
 function raftRequest(data: Uint8Array): string {
   const reader = new ProtobufReader(data);
   const parts: string[] = [];

@@ -204,7 +204,9 @@ const walDirectory = 'member/wal';
 const snapDirectory = 'member/snap';
 const dbPath = 'member/snap/db';
 
-/** The size limit. A simulated disk keeps two copies of everything in memory. */
+/**
+ * The largest data directory that can be imported. A simulated disk keeps two copies of everything in memory.
+ */
 const bytesMax = 256 * 1024 * 1024;
 
 /** The contents of a data directory, and whether a member can start from it. */
@@ -270,7 +272,11 @@ function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): read
   return [...members].map((member) => ids.foreign(member));
 }
 
-/** The database is optional if the log starts at index 1, because replaying the log rebuilds it. */
+/**
+ * Returns the index of the last entry applied to the database, or null if the database is missing or corrupt.
+ * Adds any problem to `faults`. A missing database is no problem if the log starts at index 1, because
+ * replaying the log rebuilds it.
+ */
 function readAppliedIndex(disk: Disk, snapshotIndex: number, faults: string[]): number | null {
   const size = disk.sizeBytes(dbPath);
   if (size < 0) {

@@ -217,7 +217,7 @@ class WalScanner {
   }
 }
 
-/** etcdserverpb.Metadata. */
+/** Decodes the member id and cluster id from a WAL's metadata record (etcdserverpb.Metadata). */
 function ownerOf(metadata: Uint8Array): { readonly node: bigint; readonly cluster: bigint } {
   const reader = new ProtobufReader(metadata);
   let node = 0n;

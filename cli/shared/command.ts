@@ -16,7 +16,10 @@ export interface JsonFlags {
 export class CliCommand extends Command {
   private readonly outcome: { code: ExitCode };
 
-  /** A program shares `outcome` with all its subcommands. */
+  /**
+   * `outcome` receives the handler's exit code. The root command and all its subcommands share one such
+   * object.
+   */
   constructor(name?: string, outcome: { code: ExitCode } = { code: 0 }) {
     super(name);
     this.outcome = outcome;
@@ -26,7 +29,10 @@ export class CliCommand extends Command {
     return new CliCommand(name, this.outcome);
   }
 
-  /** Also rejects an empty value, such as an unset shell variable, and names the flag in a parser's error. */
+  /**
+   * Adds an option. If it takes a value, an empty one (such as an unset shell variable) is rejected, and
+   * errors from its parser are prefixed with the flag's name.
+   */
   override addOption(option: Option): this {
     if (!option.required) return super.addOption(option);
     const parse = option.parseArg?.bind(option);
@@ -69,7 +75,10 @@ export class CliCommand extends Command {
     );
   }
 
-  /** The handler receives the arguments and then the flags. It throws UsageError for invalid input. */
+  /**
+   * Sets the command's handler. It receives the positional arguments and then the flags, and throws
+   * UsageError for invalid input.
+   */
   runs(handler: (...args: never[]) => ExitCode): this {
     return this.action(() => {
       this.outcome.code = handler(...([...this.processedArgs, this.optsWithGlobals()] as never[]));

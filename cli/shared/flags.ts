@@ -76,7 +76,10 @@ export interface RunFlags extends JsonFlags {
 /** The flags that select a run of a scenario. */
 export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug'] as const;
 
-/** Defines those flags, except for one that the command sets by other means. */
+/**
+ * Defines the flags that select a run (`runFlagNames`). `except` omits a flag whose value the command sets
+ * itself.
+ */
 export function runOptions(except?: keyof RunFlags): Option[] {
   return [
     new Option('--seed <N>', 'the same seed gives the same run, byte for byte (default: 1)').argParser(
@@ -99,7 +102,7 @@ export function runOptions(except?: keyof RunFlags): Option[] {
   ].filter((option) => option.name() !== except);
 }
 
-/** Turns those flags back into arguments, for another process. */
+/** Converts the parsed run flags back into command-line arguments, to pass to another process. */
 export function runArguments(flags: RunFlags): string[] {
   const values = { ...flags, duration: flags.duration && durationText(flags.duration) };
   return runFlagNames.flatMap((name) => (name in flags ? [`--${name}`, String(values[name])] : []));
@@ -111,7 +114,10 @@ export interface TraceFlags extends JsonFlags {
   readonly scenario?: string;
 }
 
-/** The flags that name what a trace needs in order to be replayed. */
+/**
+ * Defines `--import` and `--scenario`, which locate the data directories and the scenario file that a trace
+ * needs in order to be replayed.
+ */
 export function traceOptions(): Option[] {
   return [
     new Option('--import <DIR...>', 'the unchanged directories that the trace was recorded on').argParser(
@@ -139,7 +145,7 @@ export interface OutputFlags {
   readonly out?: string | false;
 }
 
-/** `--out` and `--no-out`. `folder` describes the default under runs/. */
+/** Defines `--out` and `--no-out`. `folder` is the default folder under runs/, as shown in the help. */
 export function outputOptions(folder: string): Option[] {
   return [
     new Option('--out <DIR>', `folder for trace.detcd and timeline.html (default: runs/${folder})`),
@@ -147,7 +153,10 @@ export function outputOptions(folder: string): Option[] {
   ];
 }
 
-/** Writes a run to `--out`, or else to runs/ under the joined `name`. Returns null for `--no-out`. */
+/**
+ * Writes a run's trace and report to `--out`, or by default to `runs/<name parts joined with "-">`. Returns
+ * null for `--no-out`.
+ */
 export function saveRun(file: RunFile, { out }: OutputFlags, name: readonly string[]): WrittenFiles | null {
   return out === false ? null : writeRunFiles(out ?? join('runs', name.join('-')), file);
 }

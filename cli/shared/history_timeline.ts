@@ -1,7 +1,7 @@
 /**
- * Converts a recorded history to a run file that has only client lanes, so that the viewer can show it. The
- * file includes the checker's result: the longest linearization found, and the operation that cannot be
- * linearized.
+ * Converts a recorded client history to a run file, so that the viewer can show it as a timeline with one
+ * lane per client. The file includes the checker's result: the longest linearization found, and the operation
+ * that cannot be linearized.
  */
 import { version } from '../../core/version.ts';
 import { requestText, responseText } from '../../sim/services/etcd/checkers/history/call_format.ts';

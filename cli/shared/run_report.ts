@@ -70,7 +70,10 @@ export function formatFooter(reproduce: string | null, written: WrittenFiles | n
   return [...rows, formatRow('trace', written.trace), formatRow('report', report)];
 }
 
-/** Counts the faults that a run injected. The nemesis's notes and goals are not faults. */
+/**
+ * Counts the faults that a run injected. Notes and coverage goals, which the fault schedule also records, are
+ * not counted.
+ */
 export function countFaults({ faultSchedule }: RunInfo): number {
   return faultSchedule.filter((each) => !isAnnotation(each)).length;
 }
@@ -91,7 +94,7 @@ function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
   return formatVerdict(name, reason, style);
 }
 
-/** `a, b, c and 2 more`, without duplicates. */
+/** Lists the first three distinct items, as in `a, b, c and 2 more`. */
 function abridge(items: readonly string[]): string {
   const unique = [...new Set(items)];
   const more = unique.length - itemsShown;
@@ -102,7 +105,10 @@ function wrappedRow(label: string, value: string): string {
   return formatRow(label, wrapped(value, valueIndent).trimStart());
 }
 
-/** `3 members`, `2 machines`, `1 client`: the kinds of lanes that the run has. Spares do not count. */
+/**
+ * Counts the run's members, machines and clients for the title, as in `3 members`. Spare nodes, which are not
+ * part of the initial cluster, are not counted.
+ */
 function sizesOf({ lanes, options: { spares = 0 } }: RunInfo): string[] {
   return (['member', 'machine', 'client'] as const).flatMap((kind) => {
     const count = lanes.filter((lane) => lane.kind === kind).length - (kind === lanes[1]?.kind ? spares : 0);
@@ -151,7 +157,10 @@ function knobRows({ options: { knobs = {} } }: RunInfo, verbose: boolean): strin
   return [wrappedRow('knobs', verbose ? formatKnobs(knobs) : `${count} changed from the defaults`)];
 }
 
-/** Lists the damaged disks, and the guarantee that the damage suspended, if any. */
+/**
+ * Returns the rows that list the members with damaged disks, and any guarantee that no longer applies because
+ * of the damage.
+ */
 function diskRows({ verdict: { damage }, lanes }: RunInfo, verbose: boolean): string[] {
   if (damage === undefined) return [];
   const members = damage.members.map(({ member, faults, copy }) => {

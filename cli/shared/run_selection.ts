@@ -46,7 +46,9 @@ export function runChoice(
   };
 }
 
-/** The run that the flags select, of the scenario with this name or path. */
+/**
+ * Returns the run that the flags select. `name` is a built-in scenario's name or the path of a scenario file.
+ */
 export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
   const chosen = resolveScenario(name);
   return { ...chosen, ...runChoice(flags, chosen.scenario) };

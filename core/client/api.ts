@@ -50,7 +50,10 @@ import type { WatchEvent, WatchCreateRequest } from '../store/watch/messages.ts'
 export interface EtcdClient {
   /** This client's random source, for scripts' choices and backoff. */
   readonly random: Random;
-  /** The injected bugs that are enabled. The recipes (locks, elections and so on) check them.⏎@internal */
+  /**
+   * The injected bugs that are enabled. The recipes (locks, elections and so on) check them.
+   * @internal
+   */
   readonly bugs: BugSwitches;
 
   /** Sends any API request. A write that may have been applied is never retried. */

@@ -79,8 +79,8 @@ export function majorityVoteResult(
 // --- joint quorums
 
 /**
- * Two majorities that must both agree (Raft paper, section 6). Outside of a configuration change `outgoing`
- * is empty, agrees to everything, and the incoming voters decide alone.
+ * The two sets of voters of a joint configuration. A decision needs a majority of each (Raft paper, section
+ * 6). Outside a configuration change, `outgoing` is empty and `voters` decide alone.
  */
 export interface JointVoters {
   readonly voters: readonly NodeId[];

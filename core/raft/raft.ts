@@ -47,7 +47,7 @@ export interface Raft {
   /** Ticks since the last message from the leader. On the leader, ticks since the last quorum check. */
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** In ticks. Chosen again on each change of role or term. */
+  /** The election timeout in ticks. It is drawn at random again on each change of role or term. */
   randomizedElectionTimeout: number;
   /** Messages that can be sent immediately. */
   messages: Message[];
@@ -95,13 +95,15 @@ export interface Leader {
   /** Payload bytes in the log that are not applied. */
   uncommittedBytes: number;
   /**
-   * Counts the reads of this term. Heartbeats carry this number as their context, never the request's
-   * context.
+   * The sequence number of this term's latest ReadIndex request. Heartbeats carry it as their context,
+   * instead of the context that the request came with.
    */
   readSequence: number;
   /** Reads that wait for a majority's heartbeats, oldest first. */
   readonly reads: PendingRead[];
-  /** Reads that came before the term's first commit. */
+  /**
+   * Reads that arrived before the leader committed an entry of its own term. They start after that commit.
+   */
   readonly earlyReads: ReadRequest[];
 }
 
@@ -118,12 +120,14 @@ interface PendingRead {
    * leadership.
    */
   readonly index: number;
-  /** The context of the heartbeats that confirm it. */
+  /** The context of the heartbeats that are sent to confirm leadership for this read. */
   readonly heartbeatContext: ByteString;
   readonly acks: Map<NodeId, boolean>;
 }
 
-/** Restores a node from its storage. It still has to become a follower: see `RawNode`. */
+/**
+ * Restores a node's state from its storage. The caller must then call `becomeFollower`, as `RawNode` does.
+ */
 export function makeRaft(config: Config): Raft {
   const settings = resolveConfig(config);
   const { storage } = settings;
@@ -209,8 +213,8 @@ export function hasCommittedInTerm(raft: Raft): boolean {
 // --- role transitions
 
 /**
- * Clears the vote if the term changes, and resets the timers. The random timeout resolves split votes (Raft
- * paper, 5.2).
+ * Enters a term: clears the vote if the term changes, resets the timers and draws a new election timeout. The
+ * randomness resolves split votes (Raft paper, 5.2).
  */
 function enterTerm(raft: Raft, term: number): void {
   if (raft.term !== term) {
@@ -235,7 +239,10 @@ export function followLeader(raft: Raft, leader: NodeId): void {
   if (leaderOf(raft) !== leader) raft.role = { kind: 'follower', leader };
 }
 
-/** Leaves term, vote and timers unchanged, so that a node that cannot win does not disrupt the cluster. */
+/**
+ * Starts a pre-vote. It leaves term, vote and timers unchanged, so that a node that cannot win does not
+ * disrupt the cluster.
+ */
 export function becomePreCandidate(raft: Raft): void {
   assert(raft.role.kind !== 'leader', 'invalid transition [leader -> pre-candidate]');
   raft.role = { kind: 'preCandidate', votes: new Map() };

@@ -55,7 +55,9 @@ function isOnlyVoter(raft: Raft): boolean {
   return voters.length === 1 && outgoing.length === 0 && voters[0] === raft.id;
 }
 
-/** Eight bytes, big-endian; unique within the term. */
+/**
+ * Encodes a read's sequence number as a heartbeat context: eight big-endian bytes, unique within the term.
+ */
 function sequenceContext(sequence: number): ByteString {
   let out = '';
   for (let scale = 2 ** 48; scale >= 1; scale /= 256) {
@@ -93,7 +95,10 @@ export function handleHeartbeat(raft: Raft, message: HeartbeatMessage): void {
   send(raft, makeHeartbeatResp(message.from, raft.id, raft.term, message.context));
 }
 
-/** Records a heartbeat response. Once a quorum has responded, completes that read and all older ones. */
+/**
+ * Records a heartbeat response for the pending read that `context` identifies. Once a quorum has responded,
+ * completes that read and all older ones.
+ */
 export function acknowledgeRead(raft: Raft, leader: Leader, from: NodeId, context: ByteString): void {
   const { reads } = leader;
   const position = reads.findIndex((read) => read.heartbeatContext === context);

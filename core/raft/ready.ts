@@ -107,10 +107,12 @@ import { commitAndBroadcast, maybeSendAppend, proposeAsLeader } from './replicat
 export interface Ready {
   /** The new leader and role, or null if neither changed. */
   readonly softState: SoftState | null;
-  /** To be written with the entries; null if it did not change. */
+  /** The hard state to persist with the entries, or null if it did not change. */
   readonly hardState: HardState | null;
   readonly readStates: readonly ReadState[];
-  /** To be appended to the stable log, replacing what they overlap. */
+  /**
+   * Entries to append to the persisted log. They replace any existing entries from their first index onward.
+   */
   readonly entries: readonly Entry[];
   /** A snapshot to persist and restore into the state machine before `committedEntries` are applied. */
   readonly snapshot: Snapshot | null;
@@ -126,7 +128,10 @@ export interface Ready {
    * which puts them in the `responses` of MsgStorageAppend.
    */
   readonly messagesAfterAppend: readonly Message[];
-  /** Hard state and entries must be synced, not only written. A commit index alone may be lost. */
+  /**
+   * If true, the hard state and entries must be fsynced. It is false if only the commit index changed, which
+   * is safe to lose.
+   */
   readonly mustSync: boolean;
 }
 
@@ -143,7 +148,7 @@ export interface SoftState {
 export interface ReadyTracker {
   softState: SoftState;
   hardState: HardState;
-  /** Self-addressed acknowledgements that `advance` steps (synchronous storage only). */
+  /** The node's acknowledgements to itself, which `advance` passes to `step` (synchronous storage only). */
   stepsOnAdvance: Message[];
 }
 
@@ -343,7 +348,8 @@ function snapshotApplied(raft: Raft, snapshot: Snapshot): void {
 // --- state machine acknowledgements
 
 /**
- * Records applied entries. This frees uncommitted-size quota and may trigger leaving a joint configuration.
+ * Records that entries were applied. On the leader, they stop counting toward `uncommittedBytesMax`, and it
+ * may now propose leaving a joint configuration.
  */
 export function handleApplied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1);
@@ -361,7 +367,8 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
   markApplied(raft.raftLog, applied, bytes);
   const leader = asLeader(raft);
   if (leader === null || !raft.config.autoLeave || applied < leader.pendingConfIndex) return;
-  // A leadership transfer drops this proposal. It is retried after every apply until it is accepted.
+  // The proposal to leave the joint configuration is dropped during a leadership transfer. It is retried
+  // after every apply until the leader accepts it.
   const error = proposeAsLeader(raft, leader, leaveEntries);
   const level = error === null ? 'info' : 'debug';
   if (!isLogged(raft, level)) return;

@@ -158,7 +158,10 @@ function confChangeRejectionReason(raft: Raft, leader: Leader, wantsToLeave: boo
 
 // --- leader: sending appends
 
-/** Sends the next entries, and an empty append if there are none: it carries the commit index and probes. */
+/**
+ * Sends a follower its next entries. If there are none, sends an empty append, which carries the commit index
+ * and checks that the logs match.
+ */
 export function sendAppend(raft: Raft, progress: Progress): void {
   maybeSendAppend(raft, progress, true);
 }
@@ -173,7 +176,8 @@ export function maybeSendAppend(raft: Raft, progress: Progress, evenEmpty: boole
   const prevIndex = progress.next - 1;
   const prevTerm = termAt(raftLog, prevIndex);
   if (typeof prevTerm !== 'number') return sendSnapshot(raft, progress);
-  // With a full window, send only an empty append. It gets a response even if all inflight appends were lost.
+  // If the inflight window is full, send only an empty append. The follower responds to it even if all
+  // inflight appends were lost, which unblocks replication.
   const isThrottled = progress.state === 'replicate' && isFull(progress.inflights);
   const entries = isThrottled
     ? noEntries
@@ -242,7 +246,8 @@ export function handleAppend(raft: Raft, message: AppMessage): void {
     const theirs = `[logterm: ${logTerm}, index: ${index}] from ${hex(from)}`;
     logLine(raft, 'debug', `${ours} rejected MsgApp ${theirs}`);
   }
-  // No entry after the hint can match, because its term is higher than the leader's. See `handleRejection`.
+  // Hint at the last entry that could match. Later entries cannot, because their terms are higher than the
+  // leader's term at that index. See `handleRejection`.
   const hint = findConflictByTerm(log, Math.min(index, lastIndex(log)), logTerm);
   sendAfterAppend(raft, makeAppReject(from, raft.id, raft.term, index, hint.index, hint.term));
 }
@@ -346,8 +351,9 @@ function leavesSnapshot({ raftLog, settings }: Raft, progress: Progress): boolea
 }
 
 /**
- * Resumes a paused follower and sends it an append, possibly empty. This recovers from the loss of all
- * inflight appends, and lets an up-to-date follower leave state 'probe'.
+ * Handles a heartbeat response: resumes replication to the follower and sends it an append if needed,
+ * possibly an empty one. This recovers from the loss of all inflight appends, and lets an up-to-date follower
+ * leave state 'probe'.
  */
 export function handleHeartbeatResponse(
   raft: Raft,
@@ -370,8 +376,8 @@ export function handleUnreachable(raft: Raft, progress: Progress): void {
 }
 
 /**
- * Handles the outcome of a snapshot transfer. In both cases, the next append waits for a response from the
- * follower.
+ * Handles the outcome of a snapshot transfer. Whether it succeeded or failed, the leader sends the next
+ * append only after the follower has responded.
  */
 export function handleSnapshotStatus(raft: Raft, progress: Progress, failed: boolean): void {
   if (progress.state !== 'snapshot') return;

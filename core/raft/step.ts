@@ -228,7 +228,9 @@ function forgetLeader(raft: Raft, follower: Follower): void {
   raft.role = { kind: 'follower', leader: noNode };
 }
 
-/** Candidates and pre-candidates differ only in which vote responses they count. */
+/**
+ * Handles a message on a candidate or pre-candidate. The two differ only in which vote responses they count.
+ */
 function stepCandidate(raft: Raft, candidate: Candidate, message: Message): RaftError | null {
   switch (message.type) {
     case MessageType.voteResp:

@@ -70,7 +70,7 @@ export function writeEntry(writer: ProtobufWriter, entry: Entry): void {
   if (entry.data.length > 0) writer.bytes(4, entry.data);
 }
 
-/** The data is a view of the reader's buffer. */
+/** Decodes the message. Its `data` is a view into the reader's buffer, not a copy. */
 export function readEntry(reader: ProtobufReader): Entry {
   let type: EntryType = EntryType.normal;
   let term = 0;
@@ -174,7 +174,7 @@ export function writeSnapshot(writer: ProtobufWriter, snapshot: Snapshot, ids: I
   writer.message(2, snapshot.metadata, (inner, metadata) => writeSnapshotMetadata(inner, metadata, ids));
 }
 
-/** The data is a view of the reader's buffer. */
+/** Decodes the message. Its `data` is a view into the reader's buffer, not a copy. */
 export function readSnapshot(reader: ProtobufReader, ids: Ids = null): Snapshot {
   let data: Uint8Array = emptyBytes;
   let metadata: SnapshotMetadata | null = null;
@@ -308,7 +308,7 @@ export function confChangeOf(entry: Entry, ids: Ids = null): ConfChange | ConfCh
 
 // --- messages
 
-/** Reads carry their context as the data of one entry (raftpb has no better place for it). */
+/** Encodes the context of a ReadIndex message. As in etcd, it is stored as the data of a single entry. */
 function writeReadContext(writer: ProtobufWriter, context: ByteString): void {
   writer.varint(1, 0);
   writer.varint(2, 0);
@@ -317,9 +317,9 @@ function writeReadContext(writer: ProtobufWriter, context: ByteString): void {
 }
 
 /**
- * Writes a raftpb.Message in the format of release 3.6. Local threads become 2^64-1 and 2^64-2, as in etcd.
- * With `ids`, the message is for a real peer, possibly of an older release, so the asynchronous storage
- * fields are omitted.
+ * Writes a raftpb.Message in the format of etcd-io/raft 3.6. The pseudo ids of the local disk and state
+ * machine become 2^64-1 and 2^64-2, as in etcd. If `ids` is given, the message is for a real peer, which may
+ * run an older release, so the fields for asynchronous storage are omitted.
  */
 export function writeMessage(writer: ProtobufWriter, message: Message, ids: Ids = null): void {
   writer.varint(1, message.type);
@@ -526,7 +526,10 @@ export function encodeMessage(message: Message): Uint8Array {
   return encodeWith(writeLocalMessage, message);
 }
 
-/** Entry and snapshot data are views of `bytes`. Throws ProtobufError. */
+/**
+ * Decodes a Raft message. Entry and snapshot data are views into `bytes`, not copies. Throws ProtobufError on
+ * malformed input.
+ */
 export function decodeMessage(bytes: Uint8Array): Message {
   return readMessage(new ProtobufReader(bytes));
 }

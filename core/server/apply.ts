@@ -107,7 +107,10 @@ export class Applier {
   private readonly failpoint: Failpoint<FailpointSite>;
   /** Injected bug: auth changes are saved without the consistent index (etcd issue 11651). */
   private readonly skipsConsistentIndex: boolean;
-  /** Large entries that `readAhead` already decoded on receipt. Cached because decoding them is expensive. */
+  /**
+   * The decoded requests of large entries, kept from when `readAhead` validated them on receipt until they
+   * are applied. This avoids decoding them twice.
+   */
   private readonly known = new WeakMap<Uint8Array, RaftEntry>();
 
   constructor(host: ApplierHost) {
@@ -213,7 +216,7 @@ export class Applier {
   }
 
   /**
-   * Describes why the message's entries or snapshot cannot be decoded, or returns null if they can.
+   * Checks that a message's entries or snapshot can be decoded. Returns the reason if they cannot, or null.
    *
    * Call this on messages from the network before passing them to Raft. An undecodable entry or snapshot
    * would crash every member, and again on every restart. No genuine member, detcd or etcd, sends one.
@@ -280,15 +283,15 @@ export class Applier {
     const growth = growthBytes(request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < this.quotaBytes;
     const at = { index: entry.index, nowNs: this.clock.nowNs(), isAwaited: waiter !== undefined };
-    // These injected bugs make one member diverge from the others.
+    // These two injected bugs make one member's state diverge from the other members'.
     const refuses = !fits && state.bugs.has('quota-refuses-at-apply');
     const skips = waiter === undefined && state.bugs.has('txn-reads-skipped');
     const done = skips && request.kind === 'txn' ? withoutReads(request) : request;
     let response = refuses ? errors.noSpace : applyV3(state, header, done, at);
     if (request.kind === 'lease_revoke') host.leaseClock.onRevoked(request.lease_revoke.ID);
     if (!fits && (refuses || response.kind !== 'error')) {
-      // The request is applied on every member regardless of database size. The alarm blocks further writes
-      // (etcd: quotaApplierV3).
+      // Every member applies the request even though it exceeds the quota, but the client gets an error. The
+      // NOSPACE alarm then blocks further writes (etcd: quotaApplierV3).
       response = errors.noSpace;
       if (!state.alarms.has('NOSPACE')) host.requests.raiseNoSpace();
     }
@@ -315,7 +318,10 @@ export class ApplyError extends AssertionError {
   }
 }
 
-/** If the request could not be applied, throws an error that `Applier.findDecodeError` catches. */
+/**
+ * Validates a decoded request from a peer. Throws if applying it would fail. `Applier.findDecodeError`
+ * catches the error.
+ */
 function checkReadable(read: RaftEntry): void {
   if (read.kind === 'v2') {
     const request = decodeV2Request(read.bytes);
@@ -473,7 +479,7 @@ function perform(state: MemberState, request: RaftRequest, at: ApplyContext): Cl
       return { kind: 'authenticate', authenticate: { header, token: result.value } };
     }
     default:
-      // A newer version proposed this request, so no client of this member is waiting for it.
+      // This kind of request comes from a newer etcd version. No client of this member is waiting for it.
       return errors.notCapable;
   }
 }

@@ -129,8 +129,8 @@ export function checkCommitted(
 }
 
 /**
- * Whether permissions are fully checked at apply time. If not, the proposer must call `checkAuth`.
- * `mixedCluster` is true if the cluster may include real etcd members.
+ * Whether the request's permissions are fully checked when it is applied. If not, the member that proposes it
+ * must call `checkAuth` first. `mixedCluster` is true if the cluster may include real etcd members.
  */
 export function isCheckedWhenCommitted(request: ClientRequest | RaftRequest, mixedCluster = false): boolean {
   if (request.kind === 'txn') return !mixedCluster;
@@ -350,7 +350,8 @@ function applyMutation(auth: AuthStore, request: AuthMutation): AuthErrorName | 
 }
 
 /**
- * An entry proposed by etcd 3.4 holds the plaintext password. Each member then hashes it with its own salt.
+ * Returns the password hash to store. An entry proposed by etcd 3.4 holds the plaintext password instead of a
+ * hash, so each member hashes it with its own salt.
  */
 function passwordHash(auth: AuthStore, request: UserAddRequest | UserChangePasswordRequest): ByteString {
   const { password, hashedPassword } = request;

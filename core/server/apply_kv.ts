@@ -128,14 +128,15 @@ function passes(kv: KeyValue, request: RangeRequest): boolean {
   );
 }
 
-/** Both bounds are inclusive. 0 means unbounded. */
+/** Whether `revision` is within the inclusive bounds. A bound of 0 means unbounded. */
 function within(revision: number, min = 0, max = 0): boolean {
   return (min === 0 || revision >= min) && (max === 0 || revision <= max);
 }
 
 /**
- * Sorts in place. A target other than KEY sorts ascending even without a sort order, but as in etcd only
- * after the limit was applied. Ties keep key order; etcd's tie order is unspecified above a dozen pairs.
+ * Sorts the pairs in place. If the request has a sort target other than KEY but no sort order, the pairs are
+ * sorted ascending. As in etcd, that sort sees only the pairs that were fetched under the limit. Ties stay in
+ * key order, whereas etcd leaves their order unspecified for more than a dozen pairs.
  */
 function sortPairs(kvs: KeyValue[], request: RangeRequest): void {
   const target = request.sort_target ?? 'KEY';
@@ -331,8 +332,8 @@ function resultHolds(result: CompareResult, sign: number): boolean {
 }
 
 /**
- * Returns the first error in the plan, or null. After null every step succeeds, which makes the txn atomic.
- * As in etcd, puts are checked before ranges.
+ * Validates a planned txn and returns the first error, or null. If it returns null, no step can fail, which
+ * makes the txn atomic. As in etcd, puts are checked before ranges.
  */
 function checkPlan(view: ReadView, plan: TxnPlan, leases: LeaseSet): ErrorResponse | null {
   let deleted: KeySet | null = null;

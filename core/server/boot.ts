@@ -98,8 +98,8 @@ export function bootMember(
   const booted = walExists(disk, walDirectory)
     ? restart(config, ports, tokens, parts, consistentIndex)
     : firstStart(config, ports, tokens, parts, consistentIndex);
-  // The WAL waits for these syncs before it writes. A directory must be durable before the files in it can
-  // be.
+  // Sync the parent directories first, because a file is durable only if its directory is. The WAL delays its
+  // writes until these syncs complete.
   for (const folder of ['', memberDirectory]) booted.wal.step(() => disk.syncDirectory(folder, walStepToken));
   return booted;
 }
@@ -138,7 +138,8 @@ function restart(
 ): BootResult {
   const { disk } = ports;
   const { snapshot, broken } = parts.snapshotter.loadNewest(validSnapshots(disk, walDirectory, config.bugs));
-  // Do this before opening the backend, which may create a temporary file that looks like an orphan.
+  // Remove leftover files before opening the backend. Opening it may create a temporary file that would look
+  // like a leftover.
   parts.snapDbs.removeOrphans(snapshot?.metadata.index ?? 0);
   const { backend, replaced } = recoverBackend(
     disk,
@@ -165,7 +166,8 @@ function restart(
     backend,
   };
   if (isEmptyHardState(recovered.hardState)) {
-    // The first WAL write was torn before its hard state. Nothing was committed, so start as a new member.
+    // A crash interrupted the very first WAL write before it stored a hard state. Nothing was committed, so
+    // start as a new member.
     rejectOrphanBackend(consistentIndex);
     return { ...found, node: newMember(config, ports, storage), entries: [] };
   }
@@ -191,9 +193,10 @@ function walOptions({
 }
 
 /**
- * Returns the commit index to restart with. An applied entry was committed, even if the hard state that
- * recorded this was not synced. Without this, a leader whose backend is ahead of its commit index could not
- * send a snapshot, and would be stuck if its quorum depends on a follower that needs one.
+ * Returns the commit index to restart with. It is raised to the backend's applied index if the hard state
+ * lags behind, since an applied entry must have been committed. Otherwise a leader whose backend is ahead of
+ * its commit index could not send a snapshot, and would be stuck if its quorum depends on a follower that
+ * needs one.
  */
 function recoverCommitIndex(
   { commit }: HardState,
@@ -316,7 +319,7 @@ export function encodeMetadata({ node, cluster }: Metadata, ids: NodeIdTable): U
   return writer.finish();
 }
 
-/** Throws ProtobufError. */
+/** Decodes the WAL's metadata record. Throws ProtobufError on malformed input. */
 function decodeMetadata(bytes: Uint8Array, ids: NodeIdTable): Metadata {
   const reader = new ProtobufReader(bytes);
   let node = ids.local(0n);
@@ -346,7 +349,9 @@ function openBackend(
   return backend;
 }
 
-/** Loads the consistent index from the backend. */
+/**
+ * Loads the consistent index from the backend: the index of the last Raft entry whose effects it contains.
+ */
 export function loadPosition(consistentIndex: ConsistentIndex, backend: Backend): void {
   const view = backend.read();
   consistentIndex.load(view);
@@ -359,7 +364,8 @@ function openWithoutPosition(
   hooks: ConsistentIndex,
   { pageBytes, batchOperationsMax, failpoint, bugs }: BackendSettings,
 ): Backend {
-  // Each backend gets its own token, so that it ignores syncs still in flight for the backend it replaced.
+  // Give each backend its own sync token, so that it ignores the completion of syncs that the replaced
+  // backend started.
   const stepToken = tokens.next(Owner.backend);
   const backend = Backend.open(disk, dbPath, {
     stepToken,

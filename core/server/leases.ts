@@ -56,8 +56,8 @@ export class LeaseRequests {
     }
     const appliesAll =
       context.applier.appliedIndex >= node.commitIndex || context.config.bugs.has('renews-before-apply');
-    // A leader that was paused, or has unapplied entries, may have stale lease state. It waits for a read
-    // index first.
+    // If the leader was paused or has unapplied entries, its lease state may be stale. In that case it waits
+    // for a ReadIndex before serving the request.
     if (appliesAll && context.isConfirmedLeader()) this.serveOnLeader(invocation);
     else reads.add(invocation, ports.clock.nowNs());
   }
@@ -123,8 +123,9 @@ export class LeaseRequests {
   }
 
   /**
-   * Returns the auth error if the client may not read all of these lease keys, otherwise null. The keys may
-   * have come from another member (GHSA-3p4g-rcw5-8298).
+   * Returns the auth error if the client may not read all of these lease keys, otherwise null. The check is
+   * repeated here because the keys may have come from the leader, which does not know the user
+   * (GHSA-3p4g-rcw5-8298).
    */
   private checkKeysReadable({ auth }: Invocation, keys: readonly ByteString[]): ErrorResponse | null {
     for (const key of keys) {

@@ -25,7 +25,10 @@ import { type Invocation, isLeader, type RequestContext } from './pending.ts';
 import { Owner, type PeerResponse, Timer, type Tokens } from './ports.ts';
 import type { ClusterMember } from './state.ts';
 
-/** Defragment requests, which wait for the disk, and move-leader requests, which wait for the transfer. */
+/**
+ * Handles the maintenance requests that must wait: Defragment waits for the disk, and MoveLeader for the
+ * leadership transfer.
+ */
 export class MaintenanceRequests {
   private readonly context: RequestContext;
   private readonly tokens: Tokens;
@@ -165,7 +168,10 @@ export class Compactor {
     this.context = context;
   }
 
-  /** Schedules the next batch. Call it after every input while a compaction is in progress. */
+  /**
+   * Schedules the next batch of revisions to remove. Call it after every event that the member handles while
+   * a compaction is in progress.
+   */
   arm(): void {
     if (this.stepArmed) return;
     this.stepArmed = true;
@@ -212,8 +218,8 @@ export class Compactor {
   private get intervalMs(): number {
     const { autoCompaction } = this.context.config;
     if (autoCompaction.mode !== 'periodic') return autoCompactionIntervalMs;
-    // Like etcd, sample ten times per period, with the period capped at an hour. etcd compacts only once per
-    // period; detcd compacts at every sample.
+    // Like etcd, sample the revision ten times per retention period, treating a period above an hour as one
+    // hour. etcd compacts only once per period, whereas detcd compacts at every sample.
     return Math.max(1, Math.floor(Math.min(autoCompaction.ms, 3_600_000) / 10));
   }
 
@@ -240,8 +246,8 @@ export class Compactor {
 
   private compact(revision: number): void {
     const { context } = this;
-    // Compare with the applied compaction, not the last proposed one, so that a dropped proposal is retried
-    // (as in etcd).
+    // Compare with the last applied compaction, not the last proposed one, so that a dropped proposal is
+    // retried (as in etcd).
     if (revision <= 0 || revision <= context.state.store.compactRevision || !isLeader(context)) return;
     // A CORRUPT alarm would reject every proposal.
     if (context.state.alarms.has('CORRUPT')) return;
@@ -374,8 +380,9 @@ export class VersionMonitor {
   }
 
   /**
-   * Decides the cluster version once every member has responded or failed. If all run this minor version,
-   * proposes it. Otherwise proposes the minimum version, if none is set yet.
+   * Decides the cluster version once the version request to every member has returned or failed. If all
+   * members run this build's minor version, proposes that version. Otherwise proposes `minClusterVersion`,
+   * unless a cluster version is already set.
    */
   private decide(): void {
     const { context } = this;
@@ -427,7 +434,10 @@ export class V2Clock {
     this.context = context;
   }
 
-  /** Schedules a SYNC. Call it after every input on a leader that has v2 keys with a TTL. */
+  /**
+   * Schedules a SYNC request, which expires v2 keys. Call it after every event that a leader handles while it
+   * has v2 keys with a TTL.
+   */
   arm(): void {
     if (this.armed) return;
     this.armed = true;

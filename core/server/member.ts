@@ -88,7 +88,8 @@ export class Member implements PortHandler<EtcdTraffic> {
       for (const broken of booted.broken) this.ports.log.line('warning', broken.message);
       this.run(booted, tokens, this.recoverState(booted, consistentIndex));
     } catch (error) {
-      // The disk's contents are external input. As in etcd, a member that cannot read them stops.
+      // Corrupt or unreadable data on disk is not a bug in detcd. As in etcd, the member logs the error and
+      // stops.
       this.failOn(error);
     }
   }
@@ -122,7 +123,10 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.advance(running);
   }
 
-  /** Applying entries can reveal corrupt data on disk, so errors are handled as at startup. */
+  /**
+   * Runs all pending work. Applying entries can reveal corrupt data on disk, which stops the member just as
+   * it would at startup.
+   */
   private advance(running: RunningMember): void {
     try {
       running.advance();
@@ -133,7 +137,7 @@ export class Member implements PortHandler<EtcdTraffic> {
 
   /**
    * Stops the member on a storage or decoding error. Rethrows any other error, such as `ApplyError`, which
-   * the host must treat as fatal.
+   * the member's caller must treat as fatal.
    */
   private failOn(error: unknown): void {
     if (!isExternalError(error)) throw error;
@@ -150,7 +154,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   // --- read-only state
 
   /**
-   * False before the member has booted, and once it is stopping or has failed. It serves no requests then.
+   * Whether the member serves requests. False before it has booted, and once it is stopping or has failed.
    */
   get ready(): boolean {
     return this.accepting !== null && !this.failed;
@@ -322,14 +326,17 @@ export class Member implements PortHandler<EtcdTraffic> {
 
   /**
    * Starts receiving a snapshot whose database arrives in chunks. The caller writes the chunks to the
-   * receipt, then calls `onSnapshotReceived` or aborts the receipt. Returns null if the member accepts no
-   * inputs.
+   * returned transfer, then calls `onSnapshotReceived` or aborts the transfer. Returns null if the member has
+   * not booted or is stopping.
    */
   receiveSnapshot(message: SnapMessage): DbTransfer | null {
     return this.accepting?.receiveSnapshot(message) ?? null;
   }
 
-  /** Call after the last chunk. `report` is called once with the result, unless the member stops first. */
+  /**
+   * Completes `receiveSnapshot` after the last chunk. `report` is called once with the result, unless the
+   * member stops first.
+   */
   onSnapshotReceived(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
     const running = this.accepting;
     if (running === null) return;

@@ -1,5 +1,6 @@
 /**
- * Membership change requests. Each is validated against this member's view, then proposed as a conf change.
+ * Membership change requests. Each is validated against the membership that this member has applied, then
+ * proposed as a Raft conf change.
  */
 import type { ClusterMember as ApiMember } from '../api/cluster.ts';
 import { type ErrorResponse, errors } from '../api/errors.ts';
@@ -39,7 +40,9 @@ function apiMember(member: ClusterMember, id: bigint): ApiMember {
   };
 }
 
-/** Sorted by 64-bit id, as in etcd. The local node ids may sort differently. */
+/**
+ * Returns the members in API form, sorted by 64-bit id as in etcd. The local node ids may sort differently.
+ */
 function memberList({ state }: RequestContext): ApiMember[] {
   return state.membership
     .list()

@@ -17,7 +17,8 @@ export interface MemberObserver {
   /** The member is about to acknowledge the write at (index, term) to a client. */
   onWriteAcknowledged(index: number, term: number): void;
   /**
-   * A snapshot at (index, term) with this configuration is durable. The log up to it may now be discarded.
+   * Called when a snapshot at (index, term) with this configuration has become durable. The log up to that
+   * index may now be discarded.
    */
   onSnapshotSaved(index: number, term: number, confState: ConfState): void;
   /** A snapshot from the leader replaced the state. `revision` and `digest` describe the new store. */
@@ -51,13 +52,19 @@ export interface RecoveryFacts {
   readonly cutBytes: number;
 }
 
-/** A member's queue depths and applied positions. Read after every input, so the object is reused. */
+/**
+ * A member's queue depths and applied positions, for invariant checkers. They are read after every event, so
+ * one object is reused.
+ */
 export interface Gauges {
   /** Peak number of unacknowledged appends to any one follower. */
   inflightMessages: number;
   /** Number of entries that are committed but not applied. */
   unappliedEntries: number;
-  /** Highest number of queued responses in any watch stream's event channel and control buffer. */
+  /**
+   * The most responses queued on any one watch stream: event responses here, and control responses in
+   * `watchControls`.
+   */
   queuedWatchResponses: number;
   watchControls: number;
   /**

@@ -37,11 +37,14 @@ import type { MemberConfig } from './config.ts';
 import type { EtcdNetwork, EtcdPorts, MemberProgram, PeerCall } from './ports.ts';
 import type { MemberState } from './state.ts';
 
-/** An admitted client request that is waiting for its response. Plain data. */
+/** A client request that the member has accepted and not responded to yet. Plain data. */
 export interface Invocation {
   readonly id: RequestId;
   readonly request: ClientRequest;
-  /** The authenticated user at admission. Null if auth is off or the request has no token. */
+  /**
+   * The user that was authenticated when the request arrived. Null if auth is off or the request has no
+   * token.
+   */
   readonly auth: AuthInfo | null;
   readonly startedNs: number;
   /** When the request times out. */
@@ -123,9 +126,12 @@ export type Waiter = V3Waiter | { readonly kind: 'v2'; readonly invocation: V2In
 export type V3Waiter =
   /** The entry's result is the response to the client. */
   | { readonly kind: 'client'; readonly invocation: Invocation }
-  /** A checkpoint that must be applied before the lease is renewed. */
+  /** A lease renewal that waits for its lease checkpoint entry to be applied. */
   | { readonly kind: 'renewal'; readonly invocation: Invocation; readonly pending: PendingRenewal }
-  /** A login. It is retried if the auth revision changed after the password check. */
+  /**
+   * An Authenticate request that waits for its token to be applied. It is retried if the auth revision is no
+   * longer `revision`, at which the password was checked.
+   */
   | { readonly kind: 'authenticate'; readonly invocation: Invocation; readonly revision: number };
 
 const noWaiters: readonly Waiter[] = [];
@@ -239,7 +245,8 @@ export class Proposer {
   }
 
   /**
-   * Removes and returns the entry's waiter. Undefined if another member proposed the entry or it timed out.
+   * Removes and returns the request that is waiting for the proposal with this id. Returns undefined if
+   * another member made the proposal or the request timed out.
    */
   take(id: number): Waiter | undefined {
     const waiter = this.waiters.get(id);
@@ -268,16 +275,19 @@ export class Proposer {
   }
 }
 
-/** Range of an id's time part, in microseconds. It covers more than a 53-bit nanosecond clock can count. */
+/**
+ * The range of a proposal id's timestamp part, in microseconds. It covers the whole range of the member's
+ * clock (2^53 ns).
+ */
 const idSpan = 2 ** 44;
-/** Number of prefixes: 53 - 44 = 9 bits. */
+/** The number of member prefixes. A 53-bit id has 9 bits left after its 44-bit timestamp. */
 const prefixes = 512;
-/** Members with ids below this have distinct first candidate prefixes. */
+/** Members whose ids are below this value all get different first choices of prefix from `prefixesOf`. */
 const smallIds = 64;
 
 /**
- * Candidate prefixes for a member. The first comes from the low 6 bits of its id, the others from 9 bits
- * each.
+ * Returns the proposal id prefixes that a member may use, in order of preference. The first is derived from
+ * the low 6 bits of the member id, and each later one from the next 9 bits.
  */
 function prefixesOf(member: NodeId): readonly number[] {
   const pieces = [(member % smallIds) * (prefixes / smallIds)];
@@ -288,9 +298,9 @@ function prefixesOf(member: NodeId): readonly number[] {
 }
 
 /**
- * Returns this member's first candidate prefix that is not a candidate of any of `others`. Two members
- * therefore choose different prefixes as long as at least one knows of the other. etcd uses 16 bits of the
- * member id and accepts the risk of a collision.
+ * Chooses the prefix of this member's proposal ids: its first candidate that is not also a candidate of a
+ * member in `others`. Two members therefore choose different prefixes as long as at least one knows of the
+ * other. etcd uses 16 bits of the member id and accepts the risk of a collision.
  */
 export function proposalPrefix(member: NodeId, others: readonly NodeId[]): number {
   const taken = new Set(others.flatMap((other) => (other === member ? [] : prefixesOf(other))));
@@ -350,7 +360,7 @@ export class ReadQueue {
   private round: ReadRound | null = null;
   private waiting: Invocation[] = [];
   private rounds = 0;
-  /** Start time of the last round that a quorum confirmed. */
+  /** When the latest ReadIndex request that a quorum confirmed was started. */
   confirmedNs = -Infinity;
 
   constructor(node: RawNode) {
@@ -368,13 +378,17 @@ export class ReadQueue {
     if (this.round === null) this.begin(nowNs);
   }
 
-  /** Starts a round, unless one is in flight, to confirm leadership and update `confirmedNs`. */
+  /**
+   * Sends a ReadIndex request only to confirm leadership and update `confirmedNs`. Does nothing if one is
+   * already in flight.
+   */
   probe(nowNs: number): void {
     if (this.round === null) this.begin(nowNs);
   }
 
   private begin(nowNs: number): void {
-    // Unique per member and round, so that a late response to an earlier round is ignored.
+    // The context is unique per member and ReadIndex request, so that a late response to an earlier request
+    // is ignored.
     const context = fromText(`${this.node.id.toString(16)}.${nowNs.toString(16)}.${++this.rounds}`);
     this.round = { context, invocations: this.waiting, index: -1, begunNs: nowNs, sentNs: nowNs };
     this.waiting = [];
@@ -385,7 +399,8 @@ export class ReadQueue {
     const { node } = this;
     const { voters, outgoing } = node.raft.config;
     const isAlone = node.role === 'leader' && voters.length === 1 && outgoing.length === 0;
-    // Even a single-voter leader must go through Raft, because its commit index may not be current yet.
+    // Injected bug: a leader that is the only voter skips Raft. That is wrong, because its commit index may
+    // be stale until it commits an entry of its own term.
     if (isAlone && node.raft.settings.bugs.has('singleton-reads-early')) {
       this.onReadState({ context, index: node.commitIndex });
     } else node.readIndex(context);
@@ -403,7 +418,10 @@ export class ReadQueue {
     return round !== null && round.index >= 0 && round.index <= appliedIndex;
   }
 
-  /** Removes and returns the reads of the finished round. Requires `isReady`. */
+  /**
+   * Removes and returns the reads whose read index has been applied, and starts the next ReadIndex request if
+   * more reads wait. Requires `isReady`.
+   */
   takeReady(nowNs: number): readonly Invocation[] {
     const { invocations } = assertDefined(this.round, 'the finished ReadIndex round');
     this.round = null;
@@ -436,7 +454,8 @@ export class ReadQueue {
   }
 
   /**
-   * Abandons the round in flight, which may never get a response after a leader change. Returns its reads.
+   * Abandons the ReadIndex request in flight, which may never get a response after a leader change. Returns
+   * the reads that were waiting for it.
    */
   onLeaderChanged(nowNs: number): readonly Invocation[] {
     const { round } = this;

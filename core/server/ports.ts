@@ -15,7 +15,10 @@ import type { Message } from '../raft/message.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { V2ApplyResult } from '../store/v2/request.ts';
 
-/** The implementation that a member runs; `unknown` if it has not been reached since this member started. */
+/**
+ * Whether a member runs detcd or a real etcd. `unknown` means that this member has not reached that peer
+ * since it started.
+ */
 export type MemberProgram = 'detcd' | 'etcd' | 'unknown';
 
 /** The types that an etcd member sends and receives. */
@@ -33,7 +36,7 @@ export interface EtcdTraffic extends Traffic {
 export type V2Result = V2ApplyResult | { readonly kind: 'refused'; readonly reason: ErrorResponse };
 
 export interface EtcdNetwork extends Network<EtcdTraffic> {
-  /** Responds to a v2 request. Absent if the host does not serve the v2 API. */
+  /** Responds to a v2 request. Absent if the v2 API is not served. */
   respondV2?(request: RequestId, result: V2Result): void;
   /** The implementation that a peer reported at the last contact. If absent, all members run detcd. */
   programOf?(member: NodeId): MemberProgram;
@@ -47,13 +50,13 @@ export interface EtcdPorts extends Ports<EtcdTraffic> {
 export type PeerCall =
   /** POST /leases: renews a lease on the leader. */
   | { readonly kind: 'lease_keep_alive'; readonly ID: LeaseId }
-  /** POST /leases/internal */
+  /** POST /leases/internal: reads a lease's remaining TTL from the leader. */
   | { readonly kind: 'lease_time_to_live'; readonly ID: LeaseId; readonly keys: boolean }
   /** POST /members/promote/<id>: only the leader knows a learner's progress. */
   | { readonly kind: 'member_promote'; readonly ID: MemberId }
-  /** GET /version */
+  /** GET /version: reads the peer's server and cluster versions. */
   | { readonly kind: 'version' }
-  /** GET /members/hashkv */
+  /** GET /members/hashkv: hashes the peer's store at a revision, for the corruption check. */
   | { readonly kind: 'hash_kv'; readonly revision: number };
 
 export type PeerResponse =
@@ -100,7 +103,10 @@ export function ownerOf(token: Token): number {
   return token % owners;
 }
 
-/** One token each is enough: the WAL waits for all of its steps, and the publisher runs one at a time. */
+/**
+ * Fixed tokens for the internal syncs of the WAL and of the snapshot file `Publisher`. Neither needs to tell
+ * its syncs apart: the WAL waits for all of them, and the publisher runs one at a time.
+ */
 export const walStepToken: Token = Owner.wal;
 export const publisherStepToken: Token = Owner.publisher;
 /** Token for syncs whose completion is ignored. */
@@ -130,11 +136,14 @@ export const Timer = {
   v2Sync: 9,
 } as const;
 
-/** A disk wrapper that attaches a mark to each sync in flight and returns the mark on completion. */
+/**
+ * A disk wrapper that remembers a caller-defined value (the mark), such as a path or start time, for each
+ * sync in flight. `completed` returns it.
+ */
 export class MarkedSyncs<Mark> implements Disk {
   private readonly disk: Disk;
   private readonly mark: (path: string) => Mark;
-  /** Oldest first. */
+  /** The syncs in flight, oldest first. */
   private readonly inFlight: { readonly token: Token; readonly mark: Mark }[] = [];
 
   /** `mark` is called at the start of each file or directory sync. */

@@ -72,7 +72,10 @@ export class RaftLoop {
     this.parts = parts;
   }
 
-  /** Call once, first. A recovered WAL may exist only in the page cache, so it is synced before any Ready. */
+  /**
+   * Starts the loop. Call it once, before any other method. A recovered WAL may exist only in the page cache,
+   * so it is synced before the first Ready.
+   */
   start(recovered: boolean): void {
     if (recovered) {
       this.recoveryToken = this.parts.tokens.next(Owner.raftLoop);
@@ -118,7 +121,8 @@ export class RaftLoop {
   }
 
   /**
-   * Applies the committed entries that are already on disk, or those that were just synced.
+   * Applies part of a Ready's committed entries. It is called twice per Ready: first for the entries that are
+   * already on disk, and after the WAL sync for the rest.
    *
    * The first call precedes all sends of this Ready. Raft requires a member to apply every committed conf
    * change before it acknowledges entries (etcd: raftNode.start waits for them). Entries that are both new

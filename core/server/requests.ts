@@ -138,9 +138,9 @@ export class ClientRequests {
   }
 
   /**
-   * Checks permissions here for requests that `checkCommitted` does not fully check at apply time. A denial
-   * may be stale, because this member may not have applied a recent grant yet. So a denied request waits for
-   * a read index and is checked again.
+   * Dispatches a request, first checking its permissions if `checkCommitted` would not fully check them at
+   * apply time. A denial may be stale, because this member may not have applied a recent permission grant
+   * yet. So a denied request waits for a read index and is then checked again.
    */
   private route(invocation: Invocation): void {
     const { state, reads, ports } = this.context;
@@ -228,9 +228,12 @@ export class ClientRequests {
   }
 
   /**
-   * Returns the plaintext password to include for etcd 3.4 members. They ignore the hash, and would accept an
-   * empty password if the field were missing. If no peer is known to be etcd but one is still unidentified,
-   * returns a random password.
+   * Returns the password to put into the Raft entry next to its hash. etcd 3.4 members ignore the hash and
+   * would store an empty password if the field were missing. The result depends on the peers:
+   *
+   * - One is known to be etcd: the plaintext password.
+   * - All are known to be detcd: an empty string.
+   * - Otherwise: a random password, which neither leaks the real one nor leaves it empty.
    */
   private passwordFor34(password: ByteString): ByteString {
     const programs = otherPrograms(this.context);
@@ -323,7 +326,8 @@ export class ClientRequests {
   onLeaderChanged(): void {
     const { context } = this;
     for (const invocation of context.reads.onLeaderChanged(context.ports.clock.nowNs())) {
-      // Retry lease requests on the new leader, unless `route` queued them because permission was denied.
+      // Retry a lease request on the new leader. Fail it instead if it was waiting only to recheck a
+      // permission denial (see `route`).
       if (isLeaseTtlRequest(invocation.request) && this.denialOf(invocation) === null)
         this.leases.retry(invocation);
       else context.respond(invocation, errors.leaderChanged);
@@ -509,8 +513,8 @@ function leaseRequest(
 }
 
 /**
- * Converts a client response for the member that forwarded the request. On `refused`, that member retries a
- * lease request.
+ * Converts a client response into the response to the member that forwarded the request. If the result is
+ * `refused`, that member retries a lease request.
  */
 export function toPeerResponse(
   response: ClientResponse,

@@ -88,7 +88,8 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   private readonly inbox: SnapshotInbox;
   private readonly outbox: SnapshotOutbox;
   /**
-   * The previous backend, kept to absorb completions of its in-flight syncs. It is closed and ignores them.
+   * The backend that a snapshot replaced. It is closed, and kept only to receive and ignore the completions
+   * of its in-flight syncs.
    */
   private replacedBackend: Backend | null = null;
   private ending: CleanStop | null = null;
@@ -97,7 +98,10 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   leaderSinceNs = -Infinity;
   /** When this member learned that it was removed from the cluster, or -1. */
   removedAtNs = -1;
-  /** Whether the v2 store may hold keys with a TTL. Avoids checking the store unless it changed. */
+  /**
+   * Whether the v2 store may hold keys with a TTL. While it is false, the leader does not check the store for
+   * expiring keys.
+   */
   v2MayExpire = true;
   private leader: NodeId = noNode;
   private lastTickNs: number;
@@ -156,7 +160,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     });
   }
 
-  /** Call once, before any other method. */
+  /** Starts the Ready loop and the periodic background work. Call it once, before any other method. */
   start(recovered: boolean): void {
     this.loop.start(recovered);
     this.compactor.startAuto();
@@ -292,8 +296,8 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   /**
-   * Whether this member is the leader and a quorum has confirmed that since its last process pause. A timely
-   * tick after a pause is not enough.
+   * Whether this member is the leader and a quorum has confirmed that since its last process pause. A pause
+   * is detected as a late tick. Ticks that arrive on time again do not count as confirmation.
    */
   isConfirmedLeader(): boolean {
     return (
@@ -329,7 +333,8 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     const nowNs = this.ports.clock.nowNs();
     if (role !== 'leader') {
       this.leaseClock.demote();
-      // Winning the next election will itself be a confirmation by a quorum.
+      // Forget the last pause. If this member becomes leader again, winning that election confirms its
+      // leadership.
       this.pauseDetectedNs = -Infinity;
     }
     if (leader === this.leader) return;
@@ -348,8 +353,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   /**
-   * Records contact with the sender and returns true, unless the sender was removed or the message is for
-   * another member. That member may have used this address before (etcd issue 17081).
+   * Whether to pass a Raft message on to Raft. Rejects messages from removed members, and messages addressed
+   * to another member that may have used this address before (etcd issue 17081). Records contact with the
+   * sender of an accepted message.
    */
   acceptMessage({ from, to }: Message): boolean {
     const isForThis = to === this.node.id || this.config.bugs.has('message-to-another-member');
@@ -421,7 +427,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     return this.inbox.begin(message);
   }
 
-  /** Call after the last chunk. */
+  /** Completes `receiveSnapshot` after the last chunk. `report` is called with the result. */
   onSnapshotReceived(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
     this.inbox.finish(message, receipt, (refused) => {
       if (refused !== null) this.refuse(message, refused);
@@ -509,7 +515,9 @@ export class CleanStop {
     return this.stage === 'done';
   }
 
-  /** Call after every successful sync. */
+  /**
+   * Advances to the next step if this sync completed the current one. Call it after every successful sync.
+   */
   onSynced(token: Token): void {
     const { maker, wal, backend } = this.parts;
     if (this.stage === 'snapshot') {

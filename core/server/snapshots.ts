@@ -80,7 +80,7 @@ export class SnapshotMaker {
     this.making = snapshot;
     this.stage = 'backend';
     this.token = tokens.next(Owner.snapshot);
-    // The consistent index on disk must not be below the snapshot's.
+    // Commit the backend first, so that the applied index stored in it is not below the snapshot's index.
     backend.commit(this.token);
   }
 
@@ -107,8 +107,8 @@ export class SnapshotMaker {
       parts.config.failpoint('raftAfterSaveSnap');
       parts.config.failpoint('raftBeforeWALSaveSnapshot');
       parts.wal.saveSnapshot({ index, term });
-      // Recovery ignores snapshots beyond the WAL's commit index. That index may lag, because Raft never
-      // saves a commit index recovered from the backend (boot.ts).
+      // Also save the commit index, because recovery ignores snapshots beyond the commit index in the WAL.
+      // That index may lag: Raft never saves a commit index that was recovered from the backend (boot.ts).
       parts.wal.saveCommit(index);
       parts.config.failpoint('walBeforeSync');
       parts.wal.sync(this.token);
@@ -124,7 +124,10 @@ export class SnapshotMaker {
     }
   }
 
-  /** Keeps `catchUpEntries` entries, so that slightly slow followers can catch up without a snapshot. */
+  /**
+   * Compacts the in-memory log after a snapshot at `index`. Keeps `catchUpEntries` earlier entries, so that
+   * slightly slow followers can catch up without a snapshot.
+   */
   private compact(index: number): void {
     const { storage, config } = this.parts;
     const upTo = index - config.catchUpEntries;

@@ -108,7 +108,7 @@ export class MemberState {
       persistCheckpoints: config.persistLeaseCheckpoints,
       bugs,
     });
-    // Before the keys, which are attached to leases.
+    // Recover the leases before the keys, because loading a key attaches it to its lease.
     this.lessor.recover(backend);
     this.store = MvccStore.open(backend, this.lessor, failpoint, bugs, config.pairCacheBytesMax);
     this.alarms.recover(backend);
@@ -202,7 +202,7 @@ export class Alarms {
   }
 }
 
-/** etcdserverpb.AlarmMember is the key; the value is empty. */
+/** Returns an alarm's key in the backend: the encoded etcdserverpb.AlarmMember. The stored value is empty. */
 function keyOf({ memberID, alarm }: AlarmMember): ByteString {
   const writer = new ProtobufWriter();
   if (memberID !== 0n) writer.uint64(1, memberID);
@@ -417,7 +417,7 @@ function decodeFields({ context }: ConfChange): MemberFields {
   return context.length === 0 ? noFields : parseMember(toText(fromBytes(context)));
 }
 
-/** Throws SyntaxError if `text` is not a JSON object. */
+/** Parses a member's JSON. Throws SyntaxError if `text` is not a JSON object. */
 function parseMember(text: string): MemberFields {
   const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null) throw new SyntaxError('member: expected a JSON object');
@@ -436,7 +436,7 @@ function stringsOf(value: unknown): readonly string[] {
 
 // --- persisting the membership
 
-/** Members never expire, so no time is needed. */
+/** A dummy current time for v2 store calls. Membership keys never expire, so the time does not matter. */
 const noTime = 0n;
 const forever = { expireNs: null, refresh: false } as const;
 

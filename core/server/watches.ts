@@ -17,13 +17,19 @@ interface Client {
   readonly id: StreamId;
   readonly stream: WatchStream;
   readonly token: ByteString | undefined;
-  /** Requests that are queued because the stream's control buffer is full or the token is not applied yet. */
+  /**
+   * Watch requests that wait because the stream's control buffer is full, or because this member has not yet
+   * applied the login that issued the client's auth token.
+   */
   readonly requests: WatchRequest[];
   /** Flow control window: the number of responses that the client can accept now. */
   window: number;
 }
 
-/** Auth errors that are reported to the client as they are, with Go's name for their gRPC code. */
+/**
+ * The auth errors that a watch client receives unchanged, each with Go's name for its gRPC code. Other auth
+ * errors are reported as permission denied.
+ */
 const explainedErrors: ReadonlyMap<AuthErrorName, string> = new Map([
   ['invalidAuthToken', 'Unauthenticated'],
   ['authOldRevision', 'InvalidArgument'],
@@ -131,7 +137,8 @@ export class Watches {
   }
 
   /**
-   * A member knows a simple token once it has applied the login. Until then the stream's requests are queued.
+   * Whether this member has applied the login that issued the client's auth token. Until it has, the stream's
+   * requests stay queued.
    */
   private knowsToken(client: Client): boolean {
     const { token } = client;

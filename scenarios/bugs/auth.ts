@@ -92,20 +92,20 @@ const authAppliedTwice: InjectedBug = {
   id: 'auth-applied-twice',
   code: 'A1',
   source: 'etcd #11651',
-  versions: 'etcd 3.4 up to 3.4.7, and before',
+  versions: 'etcd 3.4.7 and earlier',
   title: 'An auth change is applied twice',
   cause:
-    'A member stores the index of the last applied entry with its data, so that a restart does not apply an entry again. Key writes updated this index, but changes to users, roles and permissions did not, so a restart applied them again. Most are rejected the second time, but granting a permission again counts as a change. That member’s auth revision then ran ahead of the others’, and it rejected writes that they accepted, as authenticated under an old revision.',
+    'A member stores the index of the last applied log entry with its data, so that it does not apply an entry again after a restart. Key writes updated this index, but changes to users, roles and permissions did not, so a restarted member applied those changes a second time. Most such changes fail the second time, but granting a permission again succeeds and increments the auth revision (a counter of auth changes). The restarted member’s auth revision was then higher than that of the other members. It rejected writes that the others accepted, because the writes were authenticated under an auth revision that it considered outdated.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
-    'The member is up, and users, roles and permissions match everywhere. The keys diverge with each further write.',
+    'Without this check, the member looks healthy: it is up, and all members have the same users, roles and permissions. Only the keys diverge, a little more with each write.',
   lesson: 'Persist every state change atomically with its log index.',
   script: {
     schedule: [
       'Auth is enabled. Root grants a permission to a role, then nothing is written for a while.',
-      'A follower that has committed the permission to its database loses power and restarts.',
+      'A follower saves the permission to its database, then loses power and restarts.',
       'Root writes a key. Every member must apply the write with the same result.',
     ],
     scenario: {
@@ -134,15 +134,15 @@ const permissionsNotReloaded: InjectedBug = {
   id: 'permissions-not-reloaded',
   code: 'A2',
   source: 'etcd #14571',
-  versions: 'etcd 3.4.20 (at startup), 3.5.5 (after a snapshot)',
+  versions: 'etcd 3.4.20 (after a restart) and 3.5.5 (after installing a snapshot)',
   title: 'A restarted member denies every request',
   cause:
-    'A user’s permissions are computed from the user’s roles and cached, because every request needs them. The cache used to be filled on a miss. To avoid a race between requests, it was later filled only when auth data changed. A member that started with auth enabled had an empty cache until the next change. It denied every user except root, even when applying writes that the other members allowed.',
+    'A user’s permissions are computed from the user’s roles and cached, because every request needs them. Originally, a cache miss filled the cache. To avoid a race between requests, etcd was changed to fill the cache only when users, roles or permissions changed. A member that started with auth already enabled therefore had an empty cache until the next such change. It denied every user except root, even when it applied writes that the other members allowed.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
-    'The client gets its response from another member, where the write succeeds. The restarted member is healthy and up to date, but lacks the key.',
+    'The client notices nothing, because its response comes from another member, where the write succeeds. The restarted member looks healthy and up to date, but lacks the written key.',
   lesson: 'A cache that is refreshed on change must also be filled at startup.',
   script: {
     schedule: [
@@ -189,14 +189,14 @@ const tokensOffAfterSnapshot: InjectedBug = {
   id: 'tokens-off-after-snapshot',
   code: 'A3',
   source: 'etcd #13172',
-  versions: 'etcd 3.4 up to 3.4.18, 3.5 up to 3.5.4',
+  versions: 'etcd 3.4.0 to 3.4.18 and 3.5.0 to 3.5.4',
   title: 'Leases are never revoked after a snapshot',
   cause:
-    'With auth enabled, the leader revokes expired leases as root, using a token that it issues to itself. The token provider was enabled at startup and when auth was turned on. A member that received its state as a snapshot restored the users and the auth flag, but left the token provider disabled. When that member became the leader it could not issue the token, so no lease was revoked.',
+    'With auth enabled, the leader revokes expired leases as the root user, with an auth token that it issues to itself. The component that issues tokens was enabled in only two places: at startup, and when auth was turned on. A member that installed a snapshot restored the users and the “auth enabled” flag, but left that component disabled. When this member became the leader, it could not issue the token, so it never revoked a lease.',
   guarantee: 'A lease that is not renewed expires within its TTL plus a short grace period (etcd Lease API).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'Authenticated clients keep reading and writing through the other members and see no error. Locks are simply never released.',
+    'Authenticated clients keep reading and writing through the other members and see no error. The only symptom is that locks tied to leases are never released.',
   lesson: 'Applying changes, restarting and installing a snapshot must all produce the same state.',
   script: {
     schedule: [
@@ -241,10 +241,10 @@ const openEndAsSingleKey: InjectedBug = {
   id: 'open-end-as-single-key',
   code: 'A4',
   source: 'GHSA-xg4h-6gfc-h4m8',
-  versions: 'etcd 3.5 up to 3.5.32, 3.6 up to 3.6.13, 3.7.0',
+  versions: 'etcd 3.5.0 to 3.5.32, 3.6.0 to 3.6.13, and 3.7.0',
   title: 'An open-ended watch is authorized as a single-key watch',
   cause:
-    'An open-ended watch has the range end “\\0”. Before the permission check, the request was converted to the store’s format, where an open end is an empty string. To the permission check, an empty end means a single key. A user who could read the first key could therefore watch every key after it. The fix checks the range as the client sent it.',
+    'An open-ended watch covers a key and every key after it. The client requests one by setting the range end to “\\0”. Before the permission check, etcd converted the request to the store’s internal format, in which an open end is an empty string. But the permission check reads an empty range end as “this key only”. A user who could read the first key could therefore watch every key after it. The fix checks the range as the client sent it.',
   guarantee: 'Users read and write only what their roles permit (etcd, role-based access control).',
   check: 'auth/permissions-enforced',
   missed:
@@ -295,10 +295,10 @@ const txnHalfChecked: InjectedBug = {
   id: 'txn-half-checked',
   code: 'A5',
   source: 'CVE-2026-33343, CVE-2026-44283',
-  versions: 'etcd 3.5 up to 3.5.29, 3.6 up to 3.6.10 (nested txns two releases earlier)',
+  versions: 'etcd 3.5.0 to 3.5.29 and 3.6.0 to 3.6.10 (the check of nested txns was fixed two releases earlier)',
   title: 'A nested txn skips the permission check',
   cause:
-    'The permission check for a txn examined the keys of each get, put and delete. A nested txn, allowed since 3.3, matched none of these cases and was skipped with all its operations. For a put, the check covered only the key, not the previous value that it returns or the lease that it attaches. The fix checks every operation in full, at any depth.',
+    'The permission check for a txn (transaction) examined the keys of each get, put and delete in it. Since etcd 3.3, a txn can also contain another txn. The check had no case for that, so it skipped the nested txn and all its operations. The check of a put was incomplete too: it covered the written key, but not the previous value that the put can return or the lease that it can attach. The fix checks every operation in full, at any depth.',
   guarantee: 'Users read and write only what their roles permit (etcd, role-based access control).',
   check: 'auth/linearizability',
   missed:

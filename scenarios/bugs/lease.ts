@@ -23,14 +23,14 @@ const deposedLeaderRevokes: InjectedBug = {
   id: 'deposed-leader-revokes',
   code: 'L1',
   source: 'etcd #15247',
-  versions: 'etcd 3.4, and 3.5 up to 3.5.12',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.12',
   title: 'A deposed leader keeps revoking leases',
   cause:
-    'Only the leader tracks lease expiry. A leader whose disk stalled in fsync was replaced, and clients renewed their leases with the new leader. The old leader’s clock kept running, so it considered the leases expired and queued revoke requests. When its disk recovered, it stepped down and forwarded those requests to the new leader, which executed them. The fix confirms leadership with a quorum before revoking, unless the leader has ticked recently.',
+    'Only the leader tracks lease expiry. When a leader’s disk stalled in fsync, the other members elected a new leader, and clients renewed their leases there. The old leader did not see those renewals, so it considered the leases expired and queued requests to revoke them. When its disk recovered, it stepped down and forwarded those requests to the new leader, which executed them. With the fix, a leader whose Raft loop has not run recently confirms its leadership with a quorum before it revokes a lease.',
   guarantee: 'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
-    'All members agree on a valid log that contains the revoke. Only a comparison with the last renewal shows that it came too early, and that live clients lost their locks.',
+    'All members agree on a valid log that contains the revoke. Only a comparison with the time of the last renewal shows that the revoke came too early, and that live clients lost their locks.',
   lesson: 'When a timer fires, confirm that you are still the leader before acting on it.',
   script: {
     schedule: [
@@ -88,20 +88,20 @@ const renewsBeforeApply: InjectedBug = {
   id: 'renews-before-apply',
   code: 'L2',
   source: 'etcd #13932',
-  versions: 'etcd 3.4 up to 3.4.19, 3.5 up to 3.5.2',
+  versions: 'etcd 3.4.0 to 3.4.19 and 3.5.0 to 3.5.2',
   title: 'A newly granted lease is not found',
   cause:
-    'The leader serves a renewal from its own state, which can lag behind its log: followers may apply a committed entry before the leader does. A client that got a lease from a faster member and renewed it immediately received “lease not found”. The fix waits until the leader has applied everything that was committed when the renewal arrived.',
+    'The leader serves a lease renewal from its applied state, which can lag behind its log: a follower may apply a committed entry before the leader does. If a client was granted a lease through such a follower and renewed it immediately, the leader had not applied the grant yet and responded “lease not found”. With the fix, the leader first applies every entry that was committed when the renewal arrived.',
   guarantee: 'A lease does not expire until its TTL has passed since the grant (etcd Lease API).',
   check: 'lease/no-early-expiry',
   missed:
-    'The lease exists and the next request finds it, so the state looks correct. But a client that receives “not found” gives up what it held.',
+    'The lease exists and the next request finds it, so the state looks correct. But a client that receives “not found” assumes that its lease has expired, and gives up its locks.',
   lesson: 'The leader has every committed entry, but may not have applied them all.',
   script: {
     schedule: [
       'The leader’s disk slows to about 300 ms per sync, and the leader applies one entry per sync.',
-      'On each member, one client writes while another is granted leases and renews each immediately.',
-      'The followers apply the grant first. The leader must apply it too before it serves the renewal.',
+      'Each member has two clients. One writes keys. The other requests leases and renews each lease immediately.',
+      'The followers apply a lease grant before the leader does. The leader must apply the grant too before it serves the renewal.',
     ],
     scenario: {
       name: 'bug-renews-before-apply',
@@ -139,21 +139,21 @@ const renewsDeadLease: InjectedBug = {
   id: 'renews-dead-lease',
   code: 'L3',
   source: 'etcd #20616',
-  versions: 'etcd 3.4, 3.5, and 3.6 up to 3.6.4',
-  title: 'A lease that is being revoked is renewed with success',
+  versions: 'etcd 3.4, 3.5, and 3.6.0 to 3.6.4',
+  title: 'Renewing a lease succeeds while the lease is being revoked',
   cause:
-    'If a lease has a checkpoint of its remaining TTL, a renewal first proposes a checkpoint that clears it, and waits for that to be applied. Meanwhile the lease can expire, and the leader’s revoke follows directly in the log. The renewal continued with the lease that it had looked up earlier and returned a full TTL. Then the revoke was applied. The fix looks the lease up again and rechecks its expiry.',
+    'The leader can record a lease’s remaining TTL in the log, which is called a checkpoint. To renew such a lease, the leader first proposes an entry that clears the checkpoint, and waits until that entry is applied. During the wait the lease can expire, so that a revoke becomes the next entry in the log. The renewal did not notice this: it used the lease object that it had looked up before the wait, and returned a full TTL. The revoke was applied right afterwards. The fix looks the lease up again after the wait and checks whether it has expired.',
   guarantee: 'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
   missed:
-    'The members agree, and the lease really did expire. Only one response is wrong, but its client now relies on a lease that is gone.',
-  lesson: 'After any wait, revalidate what you read before it.',
+    'The members agree, and the lease really did expire. Only the response to the renewal is wrong, but the client now relies on a lease that is gone.',
+  lesson: 'After any wait, revalidate the state that you read before the wait.',
   script: {
     schedule: [
-      'A client holds a 4 s lease. The leader checkpoints the remaining TTL every second.',
+      'A client holds a 4 s lease. Every second, the leader records the remaining TTL in the log.',
       'Around the expiry time, the followers’ acknowledgements are delayed, so nothing commits.',
-      'The client renews the lease just before it expires. The leader proposes the revoke just after.',
-      'Both are committed, one after the other. The renewal must not succeed.',
+      'The client renews the lease just before it expires. Just after it expires, the leader proposes to revoke it.',
+      'The renewal’s entry and the revoke are committed one after the other. The renewal must not succeed.',
     ],
     scenario: {
       name: 'bug-renews-dead-lease',
@@ -192,21 +192,21 @@ const checkpointsEnd: InjectedBug = {
   id: 'checkpoints-end',
   code: 'L4',
   source: 'etcd #13508',
-  versions: 'etcd 3.4 up to 3.4.19, 3.5 up to 3.5.1',
+  versions: 'etcd 3.4.0 to 3.4.19 and 3.5.0 to 3.5.1',
   title: 'A lease never expires while the leader keeps changing',
   cause:
-    'A new leader does not know when a lease was last renewed, so it resets the lease to its full TTL. To bound this, leaders periodically checkpoint the remaining TTL in the log. A checkpoint was scheduled on grant and after each checkpoint, but not when a new leader took over existing leases. Checkpoints therefore stopped after the first leader change, and each further change reset the lease to the same remaining TTL.',
+    'A new leader does not know when a lease was last renewed, so it resets the lease to its full TTL. To keep leader changes from extending a lease forever, the leader periodically records the remaining TTL in the log (a checkpoint), and a new leader starts from that value. etcd scheduled the next checkpoint when a lease was granted and after each checkpoint, but not when a new leader took over existing leases. Checkpoints therefore stopped after the first leader change, and every later leader change reset the lease to the same remaining TTL.',
   guarantee:
-    'With checkpoints, a lease that is not renewed expires however often the leader changes. Each change adds at most one checkpoint interval and one election (etcd, lease checkpoints).',
+    'With checkpoints enabled, a lease that is not renewed expires no matter how often the leader changes. Each leader change delays the expiry by at most one checkpoint interval plus one election (etcd, lease checkpoints).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'Without an upper bound on the lease’s lifetime, nothing looks wrong: the lease would expire if the leader stayed.',
+    'Unless a test puts an upper bound on the lease’s lifetime, nothing looks wrong: the lease would expire if the leader stopped changing.',
   lesson: 'A new leader must restart its predecessor’s periodic tasks.',
   script: {
     schedule: [
       'A client holds a lease and does not renew it. The leader checkpoints the remaining TTL every second.',
       'Leadership is transferred every six seconds.',
-      'The lease must expire, because each transfer adds at most one checkpoint interval and one election.',
+      'The lease must expire, because each transfer may extend it by at most one checkpoint interval plus one election.',
     ],
     scenario: {
       name: 'bug-checkpoints-end',
@@ -241,11 +241,11 @@ const revokesInMapOrder: InjectedBug = {
   versions: 'etcd 3.0',
   title: 'Members delete a lease’s keys in different orders',
   cause:
-    'Revoking a lease deletes its keys in one transaction: one revision, with a sub-revision for each delete in order. The keys were read in map iteration order, which differs between members, so the same delete was stored under different sub-revisions. The injected bug uses the order in which the member saw the keys, which a restart changes to sorted order.',
+    'Revoking a lease deletes its keys in one transaction. All the deletes share one revision, and are numbered within it by sub-revisions. etcd iterated over the keys in Go map order, which differs between members, so each member stored the same delete under a different sub-revision. detcd imitates this by using the order in which the keys were attached to the lease, which becomes sorted order on a member that restarts.',
   guarantee: 'Members that applied the same entries store the same revisions (etcd: equal HashKV).',
   check: 'etcd/convergence',
   missed:
-    'Reads return the same on all members at every revision. The difference shows only when hashes are compared, a watch moves to another member, or a snapshot mixes the histories.',
+    'Reads return the same result on all members at every revision. The difference shows only when the members’ hashes are compared, when a watch moves to another member, or when a member installs another member’s snapshot.',
   lesson: 'Any order that affects replicated state must be determined by the log.',
   script: {
     schedule: [
@@ -288,19 +288,19 @@ const revokesLastOfBatch: InjectedBug = {
   id: 'revokes-last-of-batch',
   code: 'L6',
   source: 'etcd #14087',
-  versions: 'etcd 3.4 up to 3.4.18, 3.5 up to 3.5.4',
+  versions: 'etcd 3.4.0 to 3.4.18 and 3.5.0 to 3.5.4',
   title: 'Only the last lease in an expired batch is revoked',
   cause:
-    'Leases that expire together are processed as a batch, with one goroutine per lease to propose its revoke. The goroutines shared the loop variable. When they ran, it referred to the last lease, so that lease was revoked repeatedly and the others not at all. The others reappeared in the next batch a few seconds later, where again only one was revoked.',
+    'Leases that expire together are processed as a batch, with one goroutine per lease to propose its revoke. All the goroutines captured the same loop variable. By the time they ran, the variable referred to the last lease, so that lease was revoked repeatedly and the other leases were not revoked at all. They reappeared in the next batch a few seconds later, where again only the last one was revoked.',
   guarantee: 'A lease that is not renewed expires within its TTL plus a short grace period (etcd Lease API).',
   check: 'lease/holder-sees-expiry',
   missed:
-    'A single lease expires on time, and every lease expires eventually. The duplicate revokes fail silently.',
+    'A lease that expires alone is revoked on time, and every lease is revoked eventually. The duplicate revokes fail silently.',
   lesson: 'Pass a deferred task the value that it needs, not a shared loop variable.',
   script: {
     schedule: [
-      'A client attaches six keys to six 2 s leases, granted within 100 ms, and renews none.',
-      'The leader finds them expired in the same scan.',
+      'Within 100 ms, a client creates six 2 s leases with one key each. It renews none of them.',
+      'The leader finds all six leases expired in the same periodic scan.',
       'The first lease must be revoked as promptly as the last.',
     ],
     scenario: {

@@ -8,10 +8,10 @@ const commitEarlierTerm: InjectedBug = {
   id: 'commit-earlier-term',
   code: 'R1',
   source: 'Raft paper, figure 8',
-  versions: 'a common implementation bug; etcd never had it',
+  versions: 'many Raft implementations, but never etcd',
   title: 'A leader commits an earlier term’s entry by counting replicas',
   cause:
-    'The leader commits an entry once a majority stores it, whatever the entry’s term. But an entry from an earlier term can be on a majority and still be lost: a member whose last entry has a higher term can win an election and overwrite it. Only replicating an entry from the leader’s own term rules out such a candidate, and that commits all earlier entries too.',
+    'With this bug, the leader commits an entry as soon as a majority stores it, even if the entry is from an earlier term. Such an entry can still be lost: a member whose last entry has a higher term can win an election and overwrite it. That member can no longer win once a majority stores an entry from the leader’s current term. A correct leader waits for such an entry, and committing it commits all earlier entries too.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft paper 5.4.2).',
   check: 'raft/leader-completeness',
   missed: 'Each member is internally consistent, and the bug needs three successive leaders to show.',
@@ -21,7 +21,7 @@ const commitEarlierTerm: InjectedBug = {
       'The leader’s entries reach one follower. Then both are partitioned from the other three members.',
       'Those three elect a second leader, whose entries reach no other member.',
       'The partition heals, except for the second leader. The first leader or its follower is elected and replicates the entries from the earlier term.',
-      'As soon as three members store them and they count as committed, those two are partitioned again. The second leader returns, and its last entry has a higher term.',
+      'As soon as three members store those entries and the leader counts them as committed, the first leader and its follower are partitioned again. The second leader rejoins, and can win an election because its last entry has a higher term.',
     ],
     scenario: {
       name: 'bug-commit-earlier-term',
@@ -62,11 +62,11 @@ const commitEarlierTerm: InjectedBug = {
 const respondBeforeFsync: InjectedBug = {
   id: 'respond-before-fsync',
   code: 'R2',
-  source: 'raft: thesis 3.8, etcd #14370',
-  versions: 'many Raft libraries; etcd up to 3.5.4 in a single-member cluster',
+  source: 'Raft thesis 3.8 and etcd #14370',
+  versions: 'many Raft libraries, and single-member clusters of etcd up to 3.5.4',
   title: 'A member responds before fsync',
   cause:
-    'A member sends votes and append acknowledgements, and counts its own, after writing to the log but before the sync completes. A power loss discards the page cache. After the crash, the member has forgotten its vote and can vote again in the same term. It has also lost entries that the leader counted as stored there.',
+    'With this bug, a member sends votes and append acknowledgements after it has written them to its log, but before fsync completes. It counts its own vote and its own copy of an entry equally early. A power loss then discards the unsynced writes. The restarted member has forgotten its vote, and can vote again in the same term. It has also lost entries that the leader counted towards a quorum.',
   guarantee:
     'An acknowledged write survives the crash of a majority (Raft thesis 3.8: persist before responding).',
   check: 'raft/commit-quorum',
@@ -106,12 +106,12 @@ const selfCountedAtAppend: InjectedBug = {
   versions: 'etcd up to 3.5.4',
   title: 'The leader counts its own copy before it is durable',
   cause:
-    'The leader counts its own copy of an entry as soon as it appends the entry in memory. In a single-member cluster that is a quorum, so the entry is committed, applied and acknowledged before it is written. If the process crashes before it saves the log, the write is lost.',
+    'With this bug, the leader counts its own copy of an entry towards the quorum as soon as it appends the entry in memory. In a single-member cluster that one copy is a quorum, so the entry is committed, applied and acknowledged to the client before it is on disk. If the process crashes before it saves the log, the write is lost.',
   guarantee: 'An acknowledged write survives a restart (etcd API, Durability).',
   check: 'raft/commit-quorum',
   missed:
-    'The member restarts with an intact log and a matching state. Only the client knows about the write.',
-  lesson: 'The leader must wait for its own disk like any other member, especially when it is the only one.',
+    'The member restarts with an intact log and a state that matches the log. Only the client knows that the write ever happened.',
+  lesson: 'The leader must wait for its own disk like any other member, especially when it is the only member.',
   script: {
     schedule: [
       'The only member crashes just before it saves a write that it has acknowledged.',
@@ -142,13 +142,13 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
   id: 'hardstate-before-snapshot-record',
   code: 'B14',
   source: 'etcd #10219',
-  versions: 'etcd up to 3.3.10, under one order of writes',
+  versions: 'etcd up to 3.3.10, depending on the order of the disk writes',
   title: 'The hard state is written before the snapshot record',
   cause:
-    'A member that receives a snapshot writes two WAL records: a snapshot record, and a hard state whose commit index is the snapshot’s index. If the hard state comes first, a crash between the two leaves a commit index beyond the end of the log, because a snapshot without its record is ignored. The member then cannot start. detcd’s strict WAL reader rejects that order even when both records are present.',
+    'A member that receives a snapshot writes two records to its write-ahead log (WAL): a snapshot record, and the hard state (term, vote and commit index), whose commit index is the snapshot’s index. At startup, a snapshot that has no snapshot record is ignored. So if the hard state is written first and the member crashes between the two writes, its commit index points beyond the end of its log, and it cannot start. detcd’s WAL reader is strict: it rejects this order even when both records are present.',
   guarantee: 'After a power loss at any point, the member can start from what is on disk (Raft thesis 3.8).',
   check: 'storage/healthy-disk',
-  missed: 'The cluster continues with the other members, so the one in a restart loop is easy to overlook.',
+  missed: 'The cluster continues with the other members, so a member that fails at every restart is easy to overlook.',
   lesson: 'Write a record before anything that refers to it, so that every prefix of the log is valid.',
   script: {
     schedule: [
@@ -182,16 +182,16 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
 const pageCountsAsAll: InjectedBug = {
   id: 'page-counts-as-all',
   code: 'R12',
-  source: 'raft: pages of committed entries (etcd, 2018)',
-  versions: 'etcd’s raft between two changes of 2018, before 3.4',
+  source: 'the pagination of committed entries in etcd’s raft library (2018)',
+  versions: 'etcd’s raft library for part of 2018, before etcd 3.4',
   title: 'Only the first page of committed entries is applied',
   cause:
-    'Raft passes committed entries to the state machine in pages of limited size. With this bug, it advances the applied index to the commit index instead of to the last entry of the page. The entries in between count as applied and are never delivered.',
+    'The raft library passes committed entries to the state machine in batches of limited size, called pages. With this bug, after passing one page, it advances the applied index to the commit index instead of to the last entry of that page. The committed entries after the page then count as applied, and never reach the state machine.',
   guarantee:
     'Every member applies every committed entry, in the order of the log (Raft paper, State Machine Safety).',
   check: 'etcd/no-panic',
   missed:
-    'This applier asserts that indexes are consecutive. One that does not would have a gap in its state, visible only by comparing the members’ data.',
+    'detcd’s apply loop asserts that entry indexes are consecutive. Without that assertion the member would silently skip entries, and only a comparison of the members’ data would show it.',
   lesson: 'Record the progress that was made, not the progress that was planned.',
   script: {
     schedule: [
@@ -221,11 +221,11 @@ const pageCountsAsAll: InjectedBug = {
 const heartbeatCommitUnclipped: InjectedBug = {
   id: 'heartbeat-commit-unclipped',
   code: 'R14',
-  source: 'raft: heartbeats (Raft paper 5.3)',
-  versions: 'a common implementation bug; the first drafts of etcd’s raft',
+  source: 'the rule for a follower’s commit index in the Raft paper, section 5.3',
+  versions: 'many Raft implementations, including the first drafts of etcd’s raft library',
   title: 'A heartbeat carries a commit index beyond the follower’s match index',
   cause:
-    'An append names the preceding entry, so the follower knows that the logs match before it accepts the commit index. A heartbeat has no such check, so the leader must clamp the commit index to the follower’s match index. Otherwise a lagging follower, or one with another leader’s uncommitted tail, commits entries that it lacks or that are wrong.',
+    'An append message names the entry that precedes the new entries, so the follower verifies that its log matches the leader’s before it accepts the leader’s commit index. An etcd heartbeat has no such check, so the leader must cap the commit index in a heartbeat at the follower’s match index. With this bug it does not. A lagging follower then tries to commit entries that it does not have, and a follower with uncommitted entries from an earlier leader commits the wrong entries.',
   guarantee: 'No two members apply different entries at one index (Raft paper, State Machine Safety).',
   check: 'etcd/no-panic',
   missed: 'Heartbeats are harmless as long as the logs match.',
@@ -261,21 +261,21 @@ const heartbeatCommitUnclipped: InjectedBug = {
 const snapshotLeftByAckOnly: InjectedBug = {
   id: 'snapshot-left-by-ack-only',
   code: 'R11',
-  source: 'raft: leaving StateSnapshot',
-  versions: 'etcd’s raft before 3.6, with transports that lose what follows a snapshot',
+  source: 'the rules for leaving StateSnapshot in etcd’s raft library',
+  versions: 'etcd’s raft library before 3.6, if the transport can lose the messages that follow a snapshot',
   title: 'A lost snapshot acknowledgement blocks replication forever',
   cause:
-    'While the leader sends a snapshot to a follower, it sends that follower no entries. With this bug, the leader waits until the follower acknowledges the snapshot’s index. It ignores both the transport’s report that the snapshot arrived and other acknowledgements from which replication could resume. If that one acknowledgement is lost, the follower never sends another.',
+    'While the leader sends a snapshot to a follower, it sends that follower no entries. With this bug, the leader resumes sending entries only when the follower acknowledges the snapshot’s index. It ignores the two other signals that should resume replication: the transport’s report that the snapshot was delivered, and acknowledgements of other indexes. If the acknowledgement of the snapshot is lost, the follower never repeats it, and the leader waits forever.',
   guarantee:
     'A follower that is up and connected catches up (Raft paper 5.3: the leader retries indefinitely).',
   check: 'etcd/liveness',
   missed:
     'A quorum serves every request without the follower, which gets no more entries until the leader changes.',
-  lesson: 'On a lossy network, waiting for one specific message is a deadlock.',
+  lesson: 'On a lossy network, waiting for one specific message can mean waiting forever.',
   script: {
     schedule: [
       'A follower receives nothing from the leader until the entries it needs are compacted.',
-      'The partition heals. The snapshot is delayed until the network starts dropping the follower’s acknowledgements.',
+      'The partition heals, and the leader sends a snapshot. The snapshot is held in the network until the follower’s acknowledgements start being dropped.',
       'The snapshot arrives, and its acknowledgement is lost.',
       'The network heals, but the follower never gets another entry.',
     ],

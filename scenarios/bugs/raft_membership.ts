@@ -12,13 +12,13 @@ const silentToLowerLeader: InjectedBug = {
   id: 'silent-to-lower-leader',
   code: 'R6',
   source: 'etcd #5468',
-  versions: 'etcd’s raft before 3.0, with CheckQuorum',
+  versions: 'etcd’s raft library before 3.0, with CheckQuorum enabled',
   title: 'A member with a higher term silently ignores the leader',
   cause:
-    'A member increases its term while partitioned, then rejoins a cluster whose leader has a lower term. Its vote requests do not depose the leader, because followers with an active leader ignore candidates. It must therefore respond to the leader’s lower-term messages: the term in the response makes the leader step down, and all members converge on a new term. With this bug it drops those messages and is excluded for as long as the leader stays.',
+    'A member increases its term while partitioned, then rejoins a cluster whose leader has a lower term. Its vote requests do not depose the leader, because with CheckQuorum, members that have an active leader ignore candidates. The rejoining member must therefore respond to the leader’s messages, although their term is lower than its own. The higher term in the response makes the leader step down, and all members converge on a new term. With this bug the member drops those messages instead, and stays out of the cluster until the leader changes.',
   guarantee: 'A member that is up and connected rejoins the cluster (Raft thesis 4.2.3, 9.6: liveness).',
   check: 'etcd/convergence',
-  missed: 'A quorum serves every client. The member is up and connected, but gets no entries.',
+  missed: 'The other members form a quorum and serve every client. The excluded member is up and connected, but gets no entries.',
   lesson: 'A leader that ignores candidates still needs a way to learn that its term is stale.',
   script: {
     schedule: [
@@ -55,10 +55,10 @@ const silentToLowerPrevote: InjectedBug = {
   id: 'silent-to-lower-prevote',
   code: 'R6',
   source: 'etcd #8501 and #8243',
-  versions: 'etcd’s raft before 3.4, with PreVote',
+  versions: 'etcd’s raft library before 3.4, with PreVote enabled',
   title: 'A lower-term pre-vote is dropped instead of rejected',
   cause:
-    'Pre-votes do not increase any term, so two members can deadlock in different terms. One has the higher term and the shorter log, so it cannot win. The other has the longer log, but requests a pre-vote for a term that the first has already passed. A rejection would carry the term that it needs. With this bug it gets no response, retries forever, and no leader is elected.',
+    'With PreVote, a candidate first asks whether it could win an election, without increasing any member’s term. Two members in different terms can then deadlock. Member A has the higher term but the shorter log, so it cannot win. Member B has the longer log, but requests a pre-vote for a term that A has already passed. A should reject the request, because the rejection tells B the current term. With this bug A does not respond, so B retries forever and no leader is elected.',
   guarantee:
     'When a quorum is up and connected, a leader is elected within a bounded time (Raft thesis 9.6: liveness).',
   check: 'etcd/liveness',
@@ -66,9 +66,9 @@ const silentToLowerPrevote: InjectedBug = {
   lesson: 'Reject a request explicitly, with the information that the sender needs.',
   script: {
     schedule: [
-      'The leader is paused. One follower’s pre-vote requests are dropped. The other keeps winning pre-votes, but its vote requests are dropped, so its term grows.',
+      'The leader is paused. The first follower’s pre-vote requests are dropped. The second follower keeps winning pre-votes, but its real vote requests are dropped, so its term keeps growing.',
       'The leader resumes in its old term and commits writes with the first follower.',
-      'The leader crashes and the network heals. One member has the longer log, and the other has the higher term.',
+      'The leader crashes and the network heals. The first follower has the longer log, and the second has the higher term.',
     ],
     scenario: {
       name: 'bug-silent-to-lower-prevote',
@@ -104,20 +104,20 @@ const twoPendingConfChanges: InjectedBug = {
   id: 'two-pending-conf-changes',
   code: 'R7',
   source: 'etcd #12133',
-  versions: 'etcd’s raft before 3.5, in some orders of changes',
+  versions: 'etcd’s raft library before 3.5, for some sequences of membership changes',
   title: 'A membership change starts while another is pending',
   cause:
-    'The leader appends a membership change before the previous one is applied. Each change adds or removes one voter, so its old and new majorities overlap, but together they change two. A leader that has applied both and a member that has applied neither can form disjoint majorities, and two leaders then commit different entries.',
+    'With this bug, the leader appends a membership change before the previous one is applied. A single change is safe because it adds or removes only one voter, so any majority of the old voters overlaps any majority of the new voters. Two changes together lose that overlap. A leader that has applied both changes and a member that has applied neither can each gather a majority with no member in common, and two leaders then commit different entries.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
   check: 'raft/leader-completeness',
   missed:
-    'Both changes succeed and all members end with the same membership. The majorities are disjoint only between commit and apply.',
+    'Both changes succeed, and all members end up with the same membership. Disjoint majorities are possible only in the short time between committing the changes and applying them.',
   lesson: 'Wait until a membership change is applied, not just proposed, before starting the next.',
   script: {
     schedule: [
       'The leader receives two requests to add a member at the same time.',
       'Once both changes commit, the leader’s messages to the followers are dropped. They have the entries, but do not know that they are committed.',
-      'The new members start. They give the leader a majority of five, while the two old followers form a majority of three.',
+      'The two new members start. With them, the leader has three of five voters. The two old followers still use the old membership, in which they are two of three voters.',
     ],
     scenario: {
       name: 'bug-two-pending-conf-changes',
@@ -155,19 +155,19 @@ const twoPendingConfChanges: InjectedBug = {
 const newLeaderForgetsConfChange: InjectedBug = {
   id: 'new-leader-forgets-conf-change',
   code: 'R8',
-  source: 'Ongaro 2015: bug in single-server membership changes',
-  versions: 'Raft as described in the dissertation; implementations until 2015',
+  source: 'Diego Ongaro’s 2015 report of a bug in single-server membership changes',
+  versions: 'Raft as described in the Raft thesis, and its implementations until 2015',
   title: 'A new leader overlooks its predecessor’s pending membership change',
   cause:
-    'A new leader’s log may contain a membership change from an earlier leader that is not yet committed or applied. With this bug the new leader assumes that none is pending and accepts another immediately. Two changes are then in progress at once, so the old and new majorities may be disjoint.',
+    'A new leader’s log may contain a membership change from an earlier leader that is not yet committed or applied. With this bug, the new leader assumes that no change is pending and immediately accepts another one. Two changes are then in progress at once, so a majority of the old voters and a majority of the new voters may have no member in common.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
   check: 'raft/leader-completeness',
   missed: 'Each leader, taken alone, accepted only one change at a time.',
   lesson: 'Derive pending changes from the log, not from the current leader’s memory.',
   script: {
     schedule: [
-      'Appends to one follower are dropped. The leader proposes adding a member, and is paused before the change commits.',
-      'The other follower becomes the leader and proposes adding another member.',
+      'Append messages to the first follower are dropped. The leader proposes adding a member, and is paused before the change commits.',
+      'The second follower becomes the leader and proposes adding another member.',
       'The first follower receives the entries, so both changes commit. Then the new leader’s messages are dropped.',
       'The old leader resumes and the new members start, which produces two disjoint majorities.',
     ],
@@ -216,16 +216,16 @@ const ackBeforeConfChange: InjectedBug = {
   versions: 'etcd before 3.2',
   title: 'A follower acknowledges before it applies a membership change',
   cause:
-    'Raft treats a committed change as applied once it is passed to the state machine, which may process it later. With this bug a follower sends its acknowledgements without waiting for that, so the leader proceeds to the next change. The follower is now two changes behind without knowing it. It can win an election with a majority that is disjoint from the current one.',
+    'The raft library considers a committed membership change applied as soon as it hands the change to the state machine, although the state machine may process it later. A follower must therefore delay its acknowledgements until the change has really been processed. With this bug it does not wait, so the leader proceeds to the next change. The follower is now two changes behind without knowing it. It can win an election with a majority of the old voters that does not overlap a majority of the current voters.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
   check: 'raft/leader-completeness',
-  missed: 'The bug never shows on members that apply quickly. One must be slow at just the wrong time.',
+  missed: 'The bug never shows if all members apply entries quickly. A member must be slow exactly between two membership changes.',
   lesson: 'An acknowledgement signals readiness for the next step, so send it only when ready.',
   script: {
     schedule: [
-      'A follower stops receiving the leader’s messages, and is removed.',
-      'The other follower is removed too. It acknowledges that before it has applied the first change.',
-      'It also stops receiving the leader’s messages. The leader continues alone, and the two followers elect a second leader.',
+      'The first follower stops receiving the leader’s messages, and is removed from the cluster.',
+      'The second follower is removed too. It acknowledges this second change before it has applied the first.',
+      'The second follower also stops receiving the leader’s messages. The leader continues alone, and the two followers elect a second leader.',
     ],
     scenario: {
       name: 'bug-ack-before-conf-change',
@@ -258,16 +258,16 @@ const ackBeforeConfChange: InjectedBug = {
 const learnerRefusesVote: InjectedBug = {
   id: 'learner-refuses-vote',
   code: 'R10',
-  source: 'etcd raft: learners must respond to vote requests',
-  versions: 'etcd’s raft 3.3 to 3.4 (fixed with joint consensus)',
+  source: 'the rule in etcd’s raft library that learners must respond to vote requests',
+  versions: 'etcd’s raft library from 3.3 to 3.4 (fixed when joint consensus was added)',
   title: 'A promoted learner refuses to vote',
   cause:
-    'A learner may be the last to learn of its promotion. Members that have applied the change already count it in every quorum. With this bug it refuses to vote until it has applied the change itself. If the quorum needs its vote, no leader is elected, and without a leader it never applies the change.',
+    'A learner is a non-voting member. When it is promoted to a voter, it may be the last member to find out, while the members that have applied the promotion already count it as a voter. With this bug, the learner refuses to vote until it has applied the promotion itself. If a candidate needs its vote, no leader is elected, and without a leader the learner never applies the promotion.',
   guarantee: 'When a quorum is up and connected, a leader is elected within a bounded time (liveness).',
   check: 'etcd/liveness',
   missed:
     'No response is ever wrong. The cluster just makes no progress, although a majority of its voters is up.',
-  lesson: 'A candidate may know a newer membership than the voter does.',
+  lesson: 'A candidate may know of a membership change that the member it asks for a vote has not seen yet.',
   script: {
     schedule: [
       'A learner joins a cluster of two.',
@@ -305,15 +305,15 @@ const learnerRefusesVote: InjectedBug = {
 const removalCommitsNothing: InjectedBug = {
   id: 'removal-commits-nothing',
   code: 'R10',
-  source: 'etcd raft: commit after a membership change',
-  versions: 'etcd’s raft before 2.1',
+  source: 'the rule in etcd’s raft library to recompute the commit index after a membership change',
+  versions: 'etcd’s raft library before 2.1',
   title: 'The commit index is not recomputed when the quorum shrinks',
   cause:
-    'Removing a voter can give a quorum to entries that lacked one. The leader must recompute the commit index when it applies the change, because followers do not repeat their acknowledgements. With this bug it does not, so entries proposed after the change wait for the next proposal.',
+    'Removing a voter makes the quorum smaller, so entries that were waiting for more acknowledgements may now have enough. The leader must recompute the commit index when it applies the removal, because no new acknowledgement will arrive to trigger that. With this bug it does not, so entries that follow the removal in the log stay uncommitted until the next proposal.',
   guarantee:
     'A request stored on a quorum gets a response without waiting for another request (Raft thesis 4.1: liveness).',
   check: 'etcd/prompt-responses',
-  missed: 'Under load, the next write commits the entry. A client waits forever only in an idle cluster.',
+  missed: 'Under load, the next write commits the stuck entry. A client waits forever only in an otherwise idle cluster.',
   lesson: 'Recompute the commit index whenever the quorum changes.',
   script: {
     schedule: ['One of two members is removed while a write is in flight.'],
@@ -348,10 +348,10 @@ const messageToAnotherMember: InjectedBug = {
   versions: 'etcd up to 3.5.11',
   title: 'A member accepts a message addressed to another member',
   cause:
-    'A member is replaced by a new one at the same address, with an empty disk and a new id. The others still have the old member in their configuration and keep sending to that address. With this bug the new member does not check the recipient id. It accepts a heartbeat meant for the old member, whose commit index is beyond its empty log.',
+    'A member is replaced by a new one at the same address, with an empty disk and a new id. The other members still have the old member in their configuration and keep sending its messages to that address. With this bug, the new member does not check the recipient id of a message. It accepts a heartbeat meant for the old member, and panics because the heartbeat’s commit index is beyond the end of its empty log.',
   guarantee: 'No member violates its own assertions (etcd: no panic).',
   check: 'etcd/no-panic',
-  missed: 'The others treat the old member as failed and serve all clients. The replacement never comes up.',
+  missed: 'The other members treat the old member as failed and keep serving all clients. The only symptom is that the replacement never comes up.',
   lesson: 'An address is not an identity.',
   script: {
     schedule: [

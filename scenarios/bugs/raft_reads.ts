@@ -10,10 +10,10 @@ const localReads: InjectedBug = {
   id: 'local-reads',
   code: 'J1',
   source: 'Jepsen 2014',
-  versions: 'etcd 0.4 (2014), by default',
+  versions: 'etcd 0.4 (2014), in its default read mode',
   title: 'Reads are served from local state',
   cause:
-    'A member serves a read from its applied state without contacting the leader. It may be lagging, or on the minority side of a partition while the others keep writing. etcd still offers such reads, but only on request (serializable reads).',
+    'With this bug, a member serves a read from its own applied state without contacting the leader. The result is stale if the member is lagging, or is on the minority side of a partition while the majority keeps writing. etcd still offers such reads, but only if the client asks for them (serializable reads).',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
@@ -46,18 +46,18 @@ const readBeforeCommit: InjectedBug = {
   id: 'read-before-commit',
   code: 'R4',
   source: 'etcd #7331',
-  versions: 'etcd 3.1 before its release',
+  versions: 'pre-release versions of etcd 3.1',
   title: 'A new leader serves reads too early',
   cause:
-    'A new leader has every committed entry in its log, but its commit index may be lower than what its predecessor acknowledged. With this bug it serves reads at that index before it has committed an entry from its own term, so the reads miss the last acknowledged writes.',
+    'A new leader has every committed entry in its log, but may not know yet that the last ones are committed: its commit index can be lower than its predecessor’s. It finds out by committing an entry from its own term. With this bug it serves reads before that, at its outdated commit index, so the reads miss the last acknowledged writes.',
   guarantee: 'A read sees every write that was acknowledged before it began (Raft thesis 6.4).',
   check: 'history/linearizability',
-  missed: 'Every state machine is correct. Only the timing of the response is wrong.',
+  missed: 'Every member’s state machine is correct. The only error is that the leader responded too early.',
   lesson: 'A new leader knows what is in its log, not yet how much of it is committed.',
   script: {
     schedule: [
       'The leader is partitioned just after it commits and acknowledges a write. The followers have the entry, but do not know that it is committed.',
-      'Their append acknowledgements are delayed. The next leader cannot commit an entry from its own term, but its heartbeats still confirm its leadership.',
+      'The followers’ append acknowledgements are delayed. The next leader therefore cannot commit an entry from its own term, but heartbeat responses still confirm its leadership, which lets it serve reads.',
     ],
     scenario: {
       name: 'bug-read-before-commit',
@@ -102,7 +102,7 @@ const readContextByBytes: InjectedBug = {
   versions: 'etcd up to 3.6.2',
   title: 'A stale heartbeat response confirms a new read',
   cause:
-    'The leader confirms its leadership with heartbeats that carry a context. A quorum of responses with that context confirms the read and all earlier ones. With this bug the context is the bytes chosen by the requester, so a retried or duplicated request is queued twice under the same context. A delayed response to the first round, sent while the leader was still valid, then confirms the second request and every read queued in between.',
+    'Before it serves a read, the leader confirms that it is still the leader by sending heartbeats tagged with an id, called the context. Responses from a quorum with that context confirm the read and all reads queued before it. With this bug, the context is a value chosen by the member that requested the read, so a retried or duplicated request is queued again under the same context. A delayed response to the first request’s heartbeats then confirms the second request and every read queued in between, even if the leader has since been deposed.',
   guarantee:
     'A read is served only after a quorum has confirmed the leader since the read began (Raft thesis 6.4).',
   check: 'history/linearizability',
@@ -110,7 +110,7 @@ const readContextByBytes: InjectedBug = {
   lesson: 'Match a response to its request by a unique id, not by content.',
   script: {
     schedule: [
-      'One follower’s heartbeat responses are delayed. The second follower’s responses confirm its own reads.',
+      'The first follower’s heartbeat responses are delayed. The second follower requests reads, and its own heartbeat responses confirm them.',
       'Then no messages reach the leader. It transfers leadership to the first follower and never learns the outcome.',
       'The new leader’s clients write; the old leader’s client reads.',
       'The old leader receives a duplicate of the second follower’s last read request, then the delayed responses.',
@@ -163,19 +163,19 @@ const readContextByBytes: InjectedBug = {
 const leaseReads: InjectedBug = {
   id: 'lease-reads',
   code: 'R5',
-  source: 'Raft thesis 6.4.1; etcd raft: ReadOnlyLeaseBased',
-  versions: 'an option of etcd’s raft that etcd itself does not use',
+  source: 'Raft thesis 6.4.1 and the ReadOnlyLeaseBased option of etcd’s raft library',
+  versions: 'users of that option (etcd itself does not use it)',
   title: 'A leader relies on its clock to serve reads',
   cause:
-    'A leader that recently had contact with a quorum serves reads without another round trip, because followers wait at least an election timeout before they elect a new leader. This compares two clocks with different starting points. If the leader is paused, has a slow clock or checks its quorum only periodically, it can rely on a lease that has expired for the others, and return data from before its successor’s writes.',
+    'With lease-based reads, a leader that recently heard from a quorum serves reads without contacting the followers again. It assumes that it holds a lease on leadership, because followers wait at least an election timeout before they elect a new leader. But the leader and the followers measure that timeout on different clocks and from different starting points. If the leader is paused, has a slow clock or checks its quorum only periodically, it can still trust its lease after a new leader is elected, and return data that misses the new leader’s writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'raft/read-index',
-  missed: 'On healthy machines it is always correct, and faster. A benchmark cannot detect the bug.',
+  missed: 'On healthy machines, lease-based reads are always correct, and faster than quorum reads. A benchmark cannot detect the bug.',
   lesson: 'A lease depends on clocks, and a process can be paused between reading the clock and responding.',
   script: {
     schedule: [
-      'The leader is partitioned from the other members, but not from its client. They elect a new leader while its lease is still valid.',
+      'The leader is partitioned from the other members, but not from its client. The other members elect a new leader while the old leader still considers its lease valid.',
     ],
     scenario: {
       name: 'bug-lease-reads',
@@ -200,11 +200,11 @@ const leaseReads: InjectedBug = {
 const leaseWithoutCheckQuorum: InjectedBug = {
   id: 'lease-without-check-quorum',
   code: 'R5',
-  source: 'etcd raft: ReadOnlyLeaseBased requires CheckQuorum',
-  versions: 'etcd’s raft before it rejected this configuration',
+  source: 'the rule in etcd’s raft library that ReadOnlyLeaseBased requires CheckQuorum',
+  versions: 'versions of etcd’s raft library that did not yet reject this configuration',
   title: 'Lease-based reads without CheckQuorum',
   cause:
-    'Lease-based reads require the leader to step down after an election timeout without contact with a quorum. Without that check the lease never expires. A partitioned leader serves reads from its own state for as long as the partition lasts, while the others elect a new leader and keep writing.',
+    'With lease-based reads, the leader serves reads without contacting the followers. That is safe only with CheckQuorum, which makes a leader step down when it has not heard from a quorum for an election timeout. Without CheckQuorum, a partitioned leader serves stale reads from its own state for as long as the partition lasts, while the other members elect a new leader and keep writing.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
@@ -237,16 +237,16 @@ const leaseWithoutCheckQuorum: InjectedBug = {
 const singletonReadsEarly: InjectedBug = {
   id: 'singleton-reads-early',
   code: 'B13',
-  source: 'etcd raft: reads in a single-member cluster',
-  versions: 'etcd’s raft up to 3.4',
+  source: 'the read path for single-member clusters in etcd’s raft library',
+  versions: 'etcd’s raft library up to 3.4',
   title: 'A single member serves reads before it knows its commit index',
   cause:
-    'The only voter needs no confirmation from others, so its reads take a fast path. With this bug the fast path also skips the check that an entry from the current term is committed. After a restart, the commit index is that of the last hard state on disk. Until the new term’s first entry is stored, reads miss the last acknowledged writes.',
+    'In a single-member cluster, the leader needs no confirmation from other members, so its reads take a fast path. With this bug, the fast path also skips the check that an entry from the current term is committed. After a restart, the member starts with the commit index that it last saved to disk, which can be outdated. Until it commits the first entry of its new term, its reads miss the last acknowledged writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
   missed: 'The write is not lost: it is in the log, and shortly afterwards every read returns it.',
-  lesson: 'A single member can skip the quorum round trip, but not the commit in its own term.',
+  lesson: 'A single member can serve reads without a quorum round trip, but must still commit an entry in its own term first.',
   script: {
     schedule: [
       'The only member loses power after acknowledging a write. The new commit index was only in memory.',
@@ -279,10 +279,10 @@ const lockWithoutRecheck: InjectedBug = {
   id: 'lock-without-recheck',
   code: 'J2',
   source: 'Jepsen 2020 (etcd 3.4.3)',
-  versions: 'clientv3/concurrency up to 3.4.3',
+  versions: 'etcd’s Go package clientv3/concurrency, up to 3.4.3',
   title: 'A waiter takes the lock without rechecking its own key',
   cause:
-    'To acquire the lock, a client puts a key attached to its lease and waits until no older key exists. With this bug it assumes that it holds the lock as soon as the last older key is gone. But its own lease may have expired during the wait, deleting its key. A later client then also finds no older key, and both hold the lock.',
+    'To acquire an etcd lock, a client puts a key under the lock’s prefix, attached to the client’s lease, and waits until no older key exists under that prefix. With this bug, the client assumes that it holds the lock as soon as the last older key is gone. But its own lease may have expired during the wait, which deletes its key. The next client then also finds no older key, and both clients believe that they hold the lock.',
   guarantee:
     'While the holder’s session is alive, no other client acquires the lock (etcd: concurrency.Mutex).',
   check: 'lock/single-holder',

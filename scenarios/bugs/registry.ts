@@ -24,21 +24,21 @@ export const injectedBugs: readonly InjectedBug[] = [
 export const missingBugs: readonly MissingBug[] = [
   {
     code: 'D6',
-    source: 'the purpose of bbolt’s meta checksum',
+    source: 'the failure that bbolt’s meta page checksum guards against',
     title: 'A corrupt meta page is trusted (the second variant of D6)',
-    why: 'A meta page fits in one sector, which the disk writes atomically, so a crash cannot corrupt it. Only a bit flip can, and nothing is guaranteed once a disk corrupts the database, so no check would report it. If recovery falls back to the previous meta page, the log replays the missing entries. If it follows a wrong pointer, the page checksums reject the data.',
+    why: 'The meta page points to the root of the database. It fits in one sector, which the disk writes atomically, so a crash cannot corrupt it. Only a bit flip can, and detcd guarantees nothing about a database that the disk has corrupted, so no check would report the bug. If recovery falls back to the previous meta page, the missing entries are replayed from the log. If recovery follows a corrupt pointer, the page checksums reject the data.',
   },
   {
     code: 'R13',
-    source: 'etcd raft: the ABA problem with asynchronous storage writes',
+    source: 'the ABA problem with asynchronous storage writes in etcd’s raft library',
     title:
       'A storage acknowledgement from an earlier term is applied to entries that were replaced and rewritten',
-    why: 'Like etcd, a simulated member saves one Ready at a time and takes the next only after the write completes. No other write can start in between, so an acknowledgement always describes what is on disk, and removing the check changes nothing. The bug needs a driver with several writes in flight, whose acknowledgements to the node itself can arrive later than those to its peers. raft’s own interaction tests cover that case.',
+    why: 'Like etcd, a simulated member saves one batch of Raft output (a Ready) at a time, and takes the next batch only after the write completes. No other write can start in between, so a storage acknowledgement always describes what is on disk, and removing the check for stale acknowledgements changes nothing. The bug needs an application that keeps several writes in flight, and in which a write can be acknowledged to the node’s peers before it is acknowledged to the node itself. The raft library’s own interaction tests cover that case.',
   },
   {
     code: 'R10',
     source: 'Raft paper, section 6',
     title: 'A joint configuration ignores the outgoing voters (the third variant of R10)',
-    why: 'A joint configuration arises only when several voters change at once. etcd’s API adds, removes and promotes one member at a time, so no client request creates one. With one voter changed, every new majority overlaps every old one, so ignoring either breaks nothing. raft’s interaction tests and quorum tables cover joint configurations.',
+    why: 'A joint configuration, in which both the old and the new voters must form a majority, arises only when several voters change at once. etcd’s API adds, removes and promotes one member at a time, so no client request creates a joint configuration. When only one voter changes, every new majority overlaps every old majority, so ignoring the old voters breaks nothing. The raft library’s interaction tests and quorum test tables cover joint configurations.',
   },
 ];

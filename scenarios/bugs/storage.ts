@@ -29,7 +29,7 @@ const indexBeforeData: InjectedBug = {
   versions: 'etcd 3.5.0 to 3.5.2',
   title: 'The consistent index is saved before the data',
   cause:
-    'The backend saves the consistent index (the last applied entry) in the same transaction as the data, and a restart applies the entries after it. With this bug the index advances when committed entries are passed to the apply loop, instead of under the batch lock as each is applied. A backend commit in between, such as the one that a compaction forces, saves the last entry’s index with an earlier entry’s data. After a crash, the member skips the entries in between.',
+    'A member saves the consistent index (the index of the last applied log entry) in the same database transaction as its data. After a restart, it applies only the entries after that index. With this bug, the index advances as soon as a batch of committed entries is handed to the apply loop, instead of as each entry is applied. If the database commits partway through the batch, for example because a compaction forces it to, it saves the index of the batch’s last entry with the data of an earlier entry. After a crash, the member never applies the rest of the batch.',
   guarantee:
     'A restarted member has the effects of every entry up to its consistent index (etcd: consistent_index; Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
@@ -38,9 +38,9 @@ const indexBeforeData: InjectedBug = {
   lesson: 'Save an index only together with the data that it describes.',
   script: {
     schedule: [
-      'A follower is partitioned during some writes, a compaction and more writes.',
-      'The partition heals. The follower applies everything in one batch, and the compaction forces a backend commit partway through.',
-      'It loses power once that commit is durable, and restarts.',
+      'While a follower is partitioned, the cluster commits some writes, a compaction and more writes.',
+      'The partition heals. The follower applies all those entries in one batch, and the compaction forces a database commit partway through.',
+      'The follower loses power once that commit is durable, and restarts.',
     ],
     scenario: {
       name: 'bug-index-before-data',
@@ -80,7 +80,7 @@ const defragForgetsIndex: InjectedBug = {
   versions: 'etcd 3.5.0 to 3.5.5',
   title: 'Defragmentation commits data without the consistent index',
   cause:
-    'Before each backend commit, a hook writes the consistent index into the transaction. Defragmentation commits pending writes through another path that skips the hook, so the disk has the latest data with the previous index. If the member crashes then, it applies those entries again, and each write gets a second revision.',
+    'Before each database commit, a hook writes the consistent index (the index of the last applied log entry) into the transaction. With this bug, defragmentation commits pending writes through another code path that skips the hook, so the disk has the latest data with an outdated index. If the member crashes at that point, it applies the latest entries again after the restart, and each of those writes gets a second revision.',
   guarantee: 'Every entry takes effect once on every member (etcd: consistent_index).',
   check: 'raft/state-machine-safety',
   missed:
@@ -88,8 +88,8 @@ const defragForgetsIndex: InjectedBug = {
   lesson: 'Put what every commit needs in the one code path that all commits share.',
   script: {
     schedule: [
-      'Keys are written, and a member is defragmented before its next regular commit.',
-      'It loses power after the pending writes are committed and before the copy starts.',
+      'Keys are written, and a member is defragmented before its next periodic database commit.',
+      'The member loses power after defragmentation has committed the pending writes, and before it starts to copy the database.',
       'It restarts.',
     ],
     scenario: {
@@ -123,12 +123,12 @@ const indexOfOldBackend: InjectedBug = {
   versions: 'etcd 3.5.0 to 3.5.2',
   title: 'An installed snapshot gets the old consistent index',
   cause:
-    'A follower that lags too far replaces its database with the leader’s. With this bug the in-memory consistent index is not reloaded from the new database, so the next commit overwrites the correct index with the old one. Until the next entry is applied, the database understates what it contains. A member that restarts then looks for a snapshot file that no longer exists, or applies entries twice.',
+    'A follower that lags too far installs a snapshot: it replaces its database with the leader’s. The database stores the consistent index, which is the index of the last applied log entry. With this bug, the follower does not reload its in-memory copy of that index from the new database, so its next database commit overwrites the correct index with the old one. The stored index stays too low until the next entry is applied. A member that restarts during that time looks for a snapshot file that no longer exists, or applies entries twice.',
   guarantee:
     'After a snapshot, the consistent index is at least the snapshot’s index (etcd: consistent_index never decreases).',
   check: 'etcd/consistent-index',
   missed: 'The next applied entry corrects the index. Only a crash in that short window does damage.',
-  lesson: 'State that describes a file has to be replaced together with the file.',
+  lesson: 'When you replace a file, also replace the in-memory state that describes it.',
   script: {
     schedule: [
       'A follower is partitioned until the entries it lacks are compacted from the leader’s log.',
@@ -166,7 +166,7 @@ const txnReadsSkipped: InjectedBug = {
   versions: 'etcd 3.4 and 3.5 before 3.5.17',
   title: 'A txn that fails for the client succeeds on other members',
   cause:
-    'Only the member that proposed a txn needs its response, so the other members skip its reads to save work. But a read at a compacted revision must fail the whole txn. The proposing member rejects the txn, while the others execute its puts.',
+    'Every member applies a txn (transaction), but only the member that received it from the client needs the response. With this bug, the other members skip the txn’s reads to save work. But a read at a compacted revision must fail the whole txn. The member that received the txn therefore rejects it, while the other members execute its puts.',
   guarantee: 'Equal entries have equal effects on all members (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
@@ -175,7 +175,7 @@ const txnReadsSkipped: InjectedBug = {
   script: {
     schedule: [
       'A key is written three times, and the history is compacted.',
-      'A txn puts another key and reads the first at a compacted revision. It must fail entirely, on every member.',
+      'A txn puts a second key and reads the first key at a compacted revision. The whole txn must fail, on every member.',
     ],
     scenario: {
       name: 'bug-txn-reads-skipped',
@@ -210,11 +210,11 @@ const partialTxn: InjectedBug = {
   versions: 'etcd 3.5 before 3.5.17',
   title: 'A failed txn is partially applied',
   cause:
-    'A txn is executed one operation at a time. If an operation reads a compacted revision or names an unknown lease, the txn returns an error. With this bug the earlier puts have already been executed, and the backend transaction commits them.',
+    'A txn (transaction) is executed one operation at a time. If an operation reads a compacted revision or names an unknown lease, the txn returns an error. With this bug, the puts before the failing operation have already been executed by then, and they are committed to the database despite the error.',
   guarantee: 'A txn takes effect entirely or not at all (etcd API, atomicity).',
   check: 'store/linearizability',
   missed:
-    'The members agree, because they all apply the same part. Only the client that got the error can tell that the change is wrong.',
+    'The members agree, because they all apply the same part of the txn. Only the client that got the error knows that nothing should have changed.',
   lesson: 'Validate every operation before executing any.',
   script: {
     schedule: [
@@ -255,10 +255,10 @@ const defragRacesSnapshot: InjectedBug = {
   id: 'defrag-races-snapshot',
   code: 'B7',
   source: 'etcd #20271',
-  versions: 'etcd 3.6.0 and before',
+  versions: 'etcd 3.6.0 and earlier',
   title: 'Defragmentation restores the old database over a snapshot',
   cause:
-    'Defragmentation copies the database to a new file and renames the copy into place once it is durable. Installing a snapshot renames the leader’s database to the same path. With this bug the two are not mutually exclusive: the defragmentation finishes and replaces the new database with its copy of the old one, while the member keeps writing pages for the new one.',
+    'Defragmentation copies the database to a new file, and renames the copy to the database’s path once it is durable. Installing a snapshot renames the database received from the leader to the same path. With this bug, the two operations can run at the same time. The defragmentation finishes last and replaces the leader’s database with its copy of the old database. The member does not notice, and corrupts that file by writing pages that belong to the leader’s database.',
   guarantee: 'A member with a healthy disk can always restart and continue (etcd: durability).',
   check: 'storage/healthy-disk',
   missed:
@@ -314,11 +314,11 @@ const snapshotReleasedEarly: InjectedBug = {
   versions: 'etcd up to 3.5.14',
   title: 'A second snapshot deletes the first one’s database file',
   cause:
-    'A snapshot’s database file arrives before raft processes the snapshot, and is opened once the snapshot record is in the WAL. If a second snapshot arrives in between, older database files are deleted as obsolete. Nothing marks the first file as still needed, so its installation fails.',
+    'A follower receives a snapshot’s database file before Raft processes the snapshot, and opens the file only after it has recorded the snapshot in its write-ahead log (WAL). If a second snapshot arrives in between, the follower deletes older snapshot files as obsolete. With this bug, nothing marks the first file as still needed, so it is deleted, and installing the first snapshot fails.',
   guarantee: 'A member with a healthy disk can always continue (etcd: no panic).',
   check: 'storage/healthy-disk',
   missed:
-    'It takes two snapshots during one installation, for example on a slow disk. The member crashes, restarts, and is then healthy.',
+    'The bug shows only if a second snapshot arrives while the first is being installed, for example on a slow disk. The member crashes, restarts, and is then healthy.',
   lesson: 'A file is in use from the moment that it is scheduled to be opened.',
   script: {
     schedule: [
@@ -364,21 +364,21 @@ function* deleteLargeValues({ etcd }: WorkloadClient): Script {
 const quotaRefusesAtApply: InjectedBug = {
   id: 'quota-refuses-at-apply',
   code: 'B9',
-  source: 'the reason that etcd applies writes that exceed the quota',
-  versions: 'a bug that etcd avoids by design',
+  source: 'etcd’s design rule that a committed write is applied even if it exceeds the quota',
+  versions: 'no etcd release (etcd avoids this bug by design)',
   title: 'Each member enforces the quota at apply time',
   cause:
-    'With this bug each member rejects a put at apply time if it exceeds the quota. etcd instead applies it everywhere and raises an alarm through the log. Database size is not replicated state: it depends on commit timing, page fill and defragmentation. Members near the quota therefore decide differently about the same entry.',
+    'With this bug, each member rejects a committed put when it applies it, if the put would make its database larger than the storage quota. But database size is not replicated state: it depends on when the member commits, how full its pages are and when it was defragmented. Near the quota, some members therefore apply an entry that others reject. Real etcd applies the put on every member, and then raises an out-of-space alarm through the log.',
   guarantee: 'Equal entries have equal effects on all members (Raft paper, State Machine Safety).',
   check: 'raft/state-machine-safety',
   missed:
-    'It happens only within a few pages of the quota. After that one member keeps rejecting writes, and its clients read stale values.',
+    'The bug shows only when a database is within a few pages of the quota. From then on, one member keeps rejecting writes, and its clients read stale values.',
   lesson: 'The result of applying an entry must depend only on the log.',
   script: {
     schedule: [
       'Large values are written, deleted and compacted: the databases have grown, and are mostly free pages.',
       'One member is defragmented, which shrinks its database.',
-      'Large values are written through that member until the others reject one.',
+      'Large values are written through that member until a write exceeds the quota on the other members.',
     ],
     scenario: {
       name: 'bug-quota-refuses-at-apply',
@@ -416,12 +416,12 @@ const promotionNotSaved: InjectedBug = {
   versions: 'etcd 3.5.1 to 3.5.19',
   title: 'A promoted learner is a learner again after a restart',
   cause:
-    'A new member joins as a learner and is promoted once it catches up. The promotion updates raft and the in-memory membership. With this bug the member’s record is written only if none exists, so it still says learner. A member that restarts after the next snapshot loads that record, and its member list disagrees with raft’s configuration.',
+    'A new member joins as a learner (a non-voting member) and is promoted to a voter once it catches up. The promotion updates Raft’s configuration and the in-memory member list. With this bug, a member’s record is written to the database only if no record exists yet, so the stored record still says “learner”. Any member that restarts after its next snapshot loads that record, and its member list then disagrees with Raft’s configuration.',
   guarantee:
     'Membership is replicated: at a given index, all members have the same voters and learners, even after a restart.',
   check: 'raft/membership-agreement',
   missed:
-    'Votes are counted with raft’s configuration, which is correct. The wrong list shows only on an upgrade or when the next learner is added.',
+    'Votes are counted with Raft’s configuration, which is correct. The wrong member list causes trouble only during an upgrade, or when the next learner is added.',
   lesson: 'Check that an update reaches the disk, not just memory.',
   script: {
     schedule: [
@@ -459,17 +459,17 @@ const deletesHiddenFromReaders: InjectedBug = {
   id: 'deletes-hidden-from-readers',
   code: 'B12',
   source: 'etcd #17158, fixed by #17230',
-  versions: 'etcd before 3.4.30 and before 3.5.12',
+  versions: 'etcd before 3.4.30, and 3.5 before 3.5.12',
   title: 'Readers still see deleted records',
   cause:
-    'Writes since the last backend commit are kept in a buffer that readers consult before the database. Puts go into the buffer, but deletes do not. Until the next commit, readers still find a deleted record that the write transaction no longer sees. Decisions based on such reads are stale: a removed member’s address is rejected as taken, or a deleted user’s password still works.',
+    'Writes made since the last database commit are kept in a buffer, which readers consult before the database. With this bug, puts go into the buffer but deletes do not, so readers still find a deleted record until the next commit. Decisions based on such reads are wrong: a removed member’s address is rejected as already in use, or a deleted user’s password still works.',
   guarantee: 'Every later read sees a transaction’s writes and deletes (etcd API, durability and isolation).',
   check: 'etcd/no-panic',
   missed:
-    'It lasts at most 100 ms and then corrects itself. Keys are deleted with tombstones, so only leases, members, users and alarms are affected.',
+    'The deleted record stays visible for at most 100 ms, until the next commit. Only leases, members, users and alarms are affected, because deleting a key puts a tombstone instead of deleting a record.',
   lesson: 'A write buffer must record deletes too.',
   script: {
-    schedule: ['A lease is granted, and its record committed.', 'It is revoked: its record is deleted.'],
+    schedule: ['A lease is granted, and its record is committed to the database.', 'The lease is revoked, which deletes its record.'],
     scenario: {
       name: 'bug-deletes-hidden-from-readers',
       description: 'A lease is granted and revoked.',
@@ -495,10 +495,10 @@ const emptiedBufferReturns: InjectedBug = {
   id: 'emptied-buffer-returns',
   code: 'B12',
   source: 'etcd #17247',
-  versions: 'etcd’s main branch for some days of January 2024',
+  versions: 'etcd’s main branch, for a few days in January 2024',
   title: 'A cleared write buffer resurrects its first entry',
   cause:
-    'A commit clears the buffer of uncommitted writes by setting its count to 0, which leaves the slots intact. When a later transaction writes only to other buckets, nothing is merged into the key buffer, but deduplication sets its count to 1 and so resurrects the first slot. Readers combine the buffer with the database and assume that the two are disjoint, so they return that revision twice.',
+    'Uncommitted writes are kept in one buffer per bucket (a bucket is a table in the database). A commit clears a buffer by setting its count to 0, which leaves the old entries in the array. With this bug, deduplicating an empty buffer sets its count to 1, which brings back the first old entry. This happens to the buffer of keys when a later transaction writes only to other buckets. Readers combine the buffer with the database and assume that no record is in both, so they return that entry’s revision twice.',
   guarantee: 'A watch receives each event once (etcd API, unique).',
   check: 'watch/unique',
   missed:
@@ -507,7 +507,7 @@ const emptiedBufferReturns: InjectedBug = {
     'Clearing a container by resetting its count exposes stale contents to any code that ignores the count.',
   script: {
     schedule: [
-      'A key is written, and committed.',
+      'A key is written, and the write is committed to the database.',
       'Leases are granted. These transactions write no keys.',
       'A client watches the key from its first revision.',
     ],

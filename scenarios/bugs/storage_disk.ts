@@ -34,15 +34,15 @@ function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMe
 const logCutAtAnyDamage: InjectedBug = {
   id: 'log-cut-at-any-damage',
   code: 'D1',
-  source: 'etcd #5230, inverted',
-  versions: 'a common bug in write-ahead logs',
+  source: 'the opposite mistake to etcd #5230',
+  versions: 'write-ahead logs in general (a common bug)',
   title: 'The log is truncated at any corruption',
   cause:
-    'A crash can leave the last WAL record half written. It is safe to truncate that record at startup, because it was never acknowledged. With this bug every checksum mismatch is treated as a torn tail. A bit flip in the middle of the log discards all later entries, which were synced and acknowledged long ago, and the member continues with the shorter log.',
+    'A crash can leave the last record of the write-ahead log (WAL) half written, or “torn”. It is safe to truncate that record at startup, because it was never acknowledged. With this bug, every checksum mismatch is treated as a torn last record, even in the middle of the log. A single bit flip then discards all later entries, which were synced and acknowledged long ago, and the member continues with the shorter log.',
   guarantee:
     'What a member acknowledged is on its disk after a restart, or the member does not start (Raft thesis 3.8).',
   check: 'raft/durable-state',
-  missed: 'The leader resends the entries, so nothing is lost unless a majority truncates its logs.',
+  missed: 'The leader resends the discarded entries, so nothing is lost unless a majority of the members truncate their logs.',
   lesson: 'Repair only the kinds of damage that a crash can cause.',
   script: {
     schedule: [
@@ -76,12 +76,12 @@ const tornTailIsFatal: InjectedBug = {
   versions: 'etcd before 3.0',
   title: 'A member does not start after a torn write',
   cause:
-    'A power loss can leave a record partially written, with some sectors present and others zero. The record was never acknowledged, so truncating it is correct. With this bug any checksum mismatch is fatal, and the member refuses to start although its disk behaved correctly.',
+    'A power loss can leave the last record of the write-ahead log (WAL) partially written, with some sectors present and others zero. The record was never acknowledged, so the member should truncate it and start. With this bug, any checksum mismatch is fatal, and the member refuses to start although its disk behaved correctly.',
   guarantee: 'A member with a healthy disk can always restart (etcd: WAL repair).',
   check: 'storage/healthy-disk',
   missed:
-    'The others continue, and the member appears to have a broken disk. After a data center power failure, all members may be affected.',
-  lesson: 'Every state that a crash can leave is part of the file format.',
+    'The other members continue, and this member appears to have a broken disk. But after a power failure of the whole data center, all members may refuse to start.',
+  lesson: 'The code that reads a file must handle every state in which a crash can leave it.',
   script: {
     schedule: [
       'A follower’s disk is slow, so a WAL write is always in flight.',
@@ -129,23 +129,23 @@ function* leaderOf({ etcd }: WorkloadClient): Script<number> {
 const logChainPerFile: InjectedBug = {
   id: 'log-chain-per-file',
   code: 'D2',
-  source: 'the purpose of etcd’s checksum chain',
-  versions: 'a common bug in write-ahead logs',
+  source: 'the failure that etcd’s chained WAL checksums guard against',
+  versions: 'write-ahead logs in general (a common bug)',
   title: 'A truncated WAL segment goes undetected',
   cause:
-    'WAL checksums form one chain: each segment starts with the final value of the previous one, so a segment that lost its last records does not match the next. With this bug each segment is verified separately. The reader treats the zeros at a lost tail as the end of the segment and continues with the next. If the lost records had overwritten a deposed leader’s entries, those entries reappear in the middle of the log.',
+    'The write-ahead log (WAL) is split into files called segments. Its checksums form one chain: each segment starts with the final checksum of the previous segment, so the reader notices if a segment has lost its last records. With this bug, each segment is verified separately. The reader takes the zeros where the lost records were for the end of the segment, and continues with the next segment. If the lost records had replaced a deposed leader’s uncommitted entries, those old entries reappear in the middle of the log.',
   guarantee:
     'If two logs contain the same entry, they are identical up to that entry (Raft paper, Log Matching).',
   check: 'raft/log-matching',
   missed:
-    'Indexes are consecutive and every record matches its checksum. Raft compares only the ends of logs.',
+    'Entry indexes are consecutive, and every record matches its checksum. Raft compares only the ends of two logs, so it misses wrong entries in the middle.',
   lesson: 'Checksums of the parts do not verify the whole unless they are chained.',
   script: {
     schedule: [
       'A partitioned leader appends entries that no other member receives. A new leader writes different entries at those indexes.',
-      'The partition heals while the old leader’s disk ignores fsync. The replacement entries end a WAL segment and never become durable.',
-      'The disk honours fsync again, and the next segment is complete.',
-      'The member loses power and restarts.',
+      'The partition heals while the old leader’s disk ignores fsync. The old leader writes the new leader’s entries at the end of a WAL segment, where they never become durable.',
+      'The disk honours fsync again, so the next segment is fully durable.',
+      'The old leader loses power and restarts.',
     ],
     scenario: {
       name: 'bug-log-chain-per-file',
@@ -193,12 +193,12 @@ const renameNotSynced: InjectedBug = {
   versions: 'etcd before 3.1',
   title: 'The rename of a WAL file is not synced',
   cause:
-    'Each WAL segment, and initially the WAL directory, is created under a temporary name and renamed once its contents are durable. The rename is durable only after the parent directory is synced, which this bug omits. Every fsync of the file succeeds and entries are acknowledged, but a power loss undoes the rename. The WAL is then missing, or ends at the previous segment.',
+    'Each file of the write-ahead log (WAL), and at first startup the WAL directory itself, is created under a temporary name and renamed once its contents are durable. A rename is durable only after the parent directory is synced, and this bug omits that sync. Every fsync of the file succeeds and entries are acknowledged, but a power loss undoes the rename. The WAL is then missing, or lacks its newest file.',
   guarantee:
     'What a member acknowledged is on its disk after a restart (POSIX: fsync of the directory; Raft thesis 3.8).',
   check: 'storage/healthy-disk',
   missed:
-    'Killing a process never exposes it, because the page cache survives. Most file systems also flush directories within seconds.',
+    'Killing the process never exposes the bug, because the page cache survives. Even a power loss rarely does, because most file systems flush directories within seconds.',
   lesson: 'File contents and directory entries are made durable separately.',
   script: {
     schedule: [
@@ -231,10 +231,10 @@ const logReopensAtStart: InjectedBug = {
   versions: 'etcd before 3.0',
   title: 'The reopened log is written from its beginning',
   cause:
-    'After a restart, the next record belongs at the end of the WAL. With this bug the file is reopened for writing without seeking to the end, so new records overwrite the first ones. The member keeps working because its log is in memory, but the start of the file now holds later records.',
+    'After a restart, a member must append new records at the end of its write-ahead log (WAL). With this bug, it reopens the file for writing without seeking to the end, so new records overwrite the oldest ones. The member keeps working because its log is also in memory, but the file is now corrupt.',
   guarantee: 'A member with a healthy disk can always restart (etcd: durability).',
   check: 'storage/healthy-disk',
-  missed: 'One restart shows nothing. It takes a second one to read what was written after the first.',
+  missed: 'The first restart looks fine. Only a second restart reads the records that were written after the first.',
   lesson: 'One restart tests reading the log. It takes two to test writing it.',
   script: {
     schedule: ['A follower loses power and restarts.', 'It appends entries.', 'It loses power and restarts.'],
@@ -261,19 +261,19 @@ const logReopensAtStart: InjectedBug = {
 const metaBeforeData: InjectedBug = {
   id: 'meta-before-data',
   code: 'D6',
-  source: 'bbolt’s commit order',
-  versions: 'a common bug in databases',
+  source: 'the order in which bbolt (etcd’s storage engine) writes a commit',
+  versions: 'databases in general (a common bug)',
   title: 'The meta page is written before the data pages',
   cause:
-    'A database commit writes and syncs the new pages, then writes and syncs the meta page that points to the new root. This bug writes the meta page first. A power loss between the two steps leaves a valid meta page that points to pages that were never written, while the previous state’s pages are marked free.',
+    'A database commit has two steps. It writes and syncs the new data pages, then writes and syncs the meta page, which points to the new root of the B+tree. With this bug, the meta page is written first. A power loss between the two steps leaves a valid meta page that points to pages that were never written, while the pages of the previous commit are marked as free.',
   guarantee: 'A commit is atomic (bbolt: ACID).',
   check: 'storage/healthy-disk',
-  missed: 'The window lasts one sync. Only losing unsynced data exposes it; killing the process does not.',
+  missed: 'The database is vulnerable only for the duration of one sync, and only to a power loss. Killing the process does not lose unsynced data, so it does not expose the bug.',
   lesson: 'Write the data, sync, then write the pointer to it.',
   script: {
     schedule: [
-      'A member commits its database.',
-      'It loses power when the first step of a commit is durable and the second is not.',
+      'A member commits a transaction to its database.',
+      'It loses power after the first of the commit’s two steps is durable, and before the second is.',
       'It restarts.',
     ],
     scenario: halfCommitted('bug-meta-before-data', 'beforeSyncMetaPage'),
@@ -285,20 +285,20 @@ const metaBeforeData: InjectedBug = {
 const pageFreedEarly: InjectedBug = {
   id: 'page-freed-early',
   code: 'D7',
-  source: 'bbolt’s rule for freeing pages',
-  versions: 'a common bug in databases',
+  source: 'the rule by which bbolt (etcd’s storage engine) frees pages',
+  versions: 'databases in general (a common bug)',
   title: 'A page is reused while it is still needed',
   cause:
-    'A transaction that replaces a page frees the old one. Readers of the previous state may still need that page. So does crash recovery, which falls back to the previous state until the new meta page is durable. With this bug a freed page is reusable immediately, and the same commit overwrites it. A power loss during the commit then destroys the fallback state.',
+    'The database is copy-on-write: a transaction that changes a page writes a new page and frees the old one. Readers of the previous commit may still need the old page. So does crash recovery, which falls back to the previous commit until the new commit is durable. With this bug, a freed page can be reused immediately, so the commit that frees it may overwrite it. A power loss during that commit then leaves neither the new state nor the previous one intact.',
   guarantee:
-    'A page freed by a transaction is used again only when no state before it is needed (bbolt: ACID).',
+    'A page that a transaction frees is reused only when nothing needs the state from before that transaction (bbolt: ACID).',
   check: 'storage/healthy-disk',
   missed:
-    'Every completed commit is correct. Simulated members finish each read within one step, so only crash recovery reads the previous state.',
+    'Every completed commit is correct. In detcd, a read never overlaps a commit, so only crash recovery reads the previous commit’s pages.',
   lesson: 'A page is free only when no reader can reach it, and crash recovery is one of the readers.',
   script: {
     schedule: [
-      'A member commits its database repeatedly.',
+      'A member commits transactions to its database repeatedly.',
       'It loses power during a commit, when only some of the pages are written.',
       'It restarts from the previous commit.',
     ],

@@ -56,21 +56,21 @@ const watchProgressOvertakes: InjectedBug = {
   id: 'watch-progress-overtakes',
   code: 'W1',
   source: 'etcd #15220',
-  versions: 'etcd 3.4, and 3.5 up to 3.5.7',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.7',
   title: 'A progress notification overtakes events',
   cause:
-    'A client can request a progress notification (a bookmark): the revision up to which it has received every event. The server returned the store’s current revision, whatever the stream’s watchers had been sent. A watcher that was still catching up then received older events after the bookmark. The fix responds only when every watcher on the stream is synced, and queues the response after the events.',
+    'A watch client can request a progress notification, or bookmark: a revision up to which the client has received every event. The server responded with the store’s current revision, even if some watchers on the stream had not yet received all events up to that revision. A watcher that was still catching up then received older events after the bookmark. With the fix, the server responds only when every watcher on the stream has caught up, and queues the response after their events.',
   guarantee:
     'After a bookmark, no event at or below its revision is delivered (etcd Watch API, bookmarkable).',
   check: 'watch/bookmarkable',
   missed:
-    'A client that stays connected gets every event once. One that resumes from the bookmark misses the pending events, and the server shows no error.',
-  lesson: 'A bookmark must be queued after the events on the same stream.',
+    'A client that stays connected still gets every event once. Only a client that reconnects and resumes from the bookmark misses events, and the server shows no error.',
+  lesson: 'Queue a bookmark behind the events that it covers, on the same stream.',
   script: {
     schedule: [
       'A client writes four revisions.',
       'It watches from the first of them and immediately requests progress.',
-      'The watcher waits up to 100 ms for the sync loop. The progress response must wait too.',
+      'The server sends past events from a background loop that runs every 100 ms. The progress response must wait until that loop has sent them.',
     ],
     scenario: {
       name: 'bug-watch-progress-overtakes',
@@ -96,10 +96,10 @@ const watchBackInTime: InjectedBug = {
   id: 'watch-back-in-time',
   code: 'W2',
   source: 'etcd #15271',
-  versions: 'etcd 3.4, and 3.5 up to 3.5.7',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.7',
   title: 'A watch goes back in time',
   cause:
-    'A synced watcher receives changes as they happen, but its next expected revision advanced only when its channel was full. This was harmless until a snapshot replaced the store of a member that had been partitioned. All its watchers became unsynced and replayed the history from the revision at which they had started or last lagged, so they received those events again.',
+    'Each watcher records the next revision that it expects. For a watcher that had caught up and received changes as they happened, etcd updated that revision only when the watcher’s buffer was full. The stale value was harmless until a member that had been partitioned installed a snapshot. The member then made all its watchers catch up from their recorded revision, which was where they had started or last fallen behind, so they received old events again.',
   guarantee: 'Events arrive in revision order, each exactly once (etcd Watch API, ordered and unique).',
   check: 'watch/ordered',
   missed:
@@ -110,7 +110,7 @@ const watchBackInTime: InjectedBug = {
       'One client watches on each of three members from the current revision, and a fourth writes.',
       'A follower is partitioned from the other members, while its client keeps watching.',
       'After the entries it lacks are compacted, it catches up from a snapshot.',
-      'Its watcher must continue after the last event that it was sent.',
+      'The watch on that follower must continue after the last event that it delivered.',
     ],
     scenario: behindSnapshot(
       'bug-watch-back-in-time',
@@ -149,20 +149,20 @@ const watchSkipsStarved: InjectedBug = {
   id: 'watch-skips-starved',
   code: 'W3',
   source: 'etcd #17529',
-  versions: 'etcd 3.4, and 3.5 up to 3.5.12',
+  versions: 'etcd 3.4, and 3.5.0 to 3.5.12',
   title: 'A slow watcher silently misses compacted events',
   cause:
-    'A watcher that falls behind a compaction cannot receive all its events, so it must be cancelled. If its channel was full because the client reads slowly, the cancellation was dropped. The sync loop then advanced the watcher to the current revision and marked it as synced. The fix leaves the watcher unsynced and retries the cancellation in the next round.',
+    'If a compaction removes events that a lagging watcher has not received yet, the server must cancel the watch. But when the watcher’s buffer was full because the client read slowly, the server dropped the cancellation message. It then advanced the watcher to the current revision and treated it as caught up. With the fix, the watcher stays marked as lagging, and the server retries the cancellation until it fits in the buffer.',
   guarantee:
     'A watch delivers every change from the requested revision on, or is cancelled (etcd Watch API, resumable and reliable).',
   check: 'watch/resumable',
   missed:
-    'The server sees a live watcher with ordered events. A controller that mirrors keys keeps objects that were deleted long ago.',
+    'The server sees a live watcher whose events are in order. But a client that mirrors keys, such as a Kubernetes controller, keeps objects that were deleted long ago.',
   lesson: 'If a reader will miss events, keep trying to notify it until the notification is delivered.',
   script: {
     schedule: [
       'A client watches a busy key and stops reading, until the stream’s buffers are full.',
-      'The busy key’s history is compacted, and with it two changes of a quiet key.',
+      'A compaction removes the busy key’s history, and also two changes of another, quiet key.',
       'On the same stream, the client watches the quiet key from its first revision. The watch must be cancelled, but the cancellation does not fit in the buffer.',
       'The client reads again, and the quiet key changes.',
     ],
@@ -191,10 +191,10 @@ const compactionForgetsRevision: InjectedBug = {
   id: 'compaction-forgets-revision',
   code: 'W4',
   source: 'etcd #17780',
-  versions: 'etcd 3.4 up to 3.4.31, 3.5 up to 3.5.13',
+  versions: 'etcd 3.4.0 to 3.4.31 and 3.5.0 to 3.5.13',
   title: 'The revision decreases after a restart',
   cause:
-    'At startup, a member takes the highest stored revision as its current revision. A compaction at the current revision removed that revision if it was a delete, which left it recorded only in the finished-compaction marker. If the member crashed before writing that marker, it ignored the scheduled-compaction marker and resumed at a lower revision than clients had seen. The fix reads both markers and keeps a tombstone at the compaction revision.',
+    'At startup, a member takes the highest revision in its database as its current revision. If the latest change was a delete, a compaction at that revision removed its record (the tombstone). A compaction stores its revision in two markers, “scheduled” before it starts and “finished” when it is done, but startup read only “finished”. A member that crashed after removing the tombstone and before writing “finished” therefore resumed at a lower revision than clients had seen. The fix reads both markers, and keeps a tombstone that is at the compaction revision.',
   guarantee: 'The revision never decreases (etcd KV API, revision).',
   check: 'history/revisions',
   missed:
@@ -202,9 +202,9 @@ const compactionForgetsRevision: InjectedBug = {
   lesson: 'Before removing a record, persist any state that is derived from it.',
   script: {
     schedule: [
-      'A client writes three keys and deletes the last: the newest revision is that of a delete.',
+      'A client writes three keys and deletes the last one, so the newest revision is a delete.',
       'It compacts at that revision.',
-      'The member crashes after the removals are durable, but before the finished-compaction marker is.',
+      'The member crashes after the compaction has durably removed the old revisions, but before it is marked as finished.',
       'It restarts, and the client writes.',
     ],
     scenario: {
@@ -247,18 +247,18 @@ const compactionDropsTombstone: InjectedBug = {
   versions: 'etcd 3.4 and 3.5, up to the releases of autumn 2024',
   title: 'A delete at the compaction revision is lost',
   cause:
-    'The compaction revision stays readable, and a watch may start there. Compaction reduced each key’s history to its latest put and removed tombstones, even one at exactly the compaction revision. The fix removes only earlier tombstones.',
+    'After a compaction at revision N, revision N is still readable, and a watch may start at N. Compaction reduced each key’s history to its latest put and removed all tombstones (the records of deletes), even a tombstone at exactly N. A watch that started at N therefore missed that delete. The fix removes only tombstones before N.',
   guarantee:
     'A watch that starts at an uncompacted revision receives every change from there on (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'Reads are correct at every available revision. Only a watch from exactly that revision misses the event.',
+    'Reads are correct at every available revision. Only a watch that starts exactly at the compaction revision misses the delete.',
   lesson: 'Test the boundary: “from this revision on” includes this revision.',
   script: {
     schedule: [
       'A client writes a key, deletes it, and writes another.',
       'It compacts at the revision of the delete, and waits until the removals are done.',
-      'It watches from that revision on: the delete must come first.',
+      'It starts a watch at that revision. The first event must be the delete.',
     ],
     scenario: {
       name: 'bug-compaction-drops-tombstone',
@@ -294,12 +294,12 @@ const restartForgetsTombstone: InjectedBug = {
   versions: 'etcd 3.4 and 3.5, up to the releases of early 2025',
   title: 'A restart loses a tombstone',
   cause:
-    'At startup, a member rebuilds the key index from the stored revisions. If an interrupted compaction had removed a key’s puts, the key’s first record was its tombstone, and tombstones of unknown keys were skipped. The resumed compaction then found a tombstone that was not in the index and removed it, although a watch may start at that revision.',
+    'At startup, a member rebuilds its in-memory key index from the revisions in its database. If a crash had interrupted a compaction after it removed a deleted key’s puts, the key’s only record was its tombstone (the record of the delete). The rebuild skipped tombstones of keys that it did not know. The resumed compaction then removed the tombstone because it was not in the index, even if it was at the compaction revision, where a watch may still start.',
   guarantee:
     'A watch that starts at an uncompacted revision receives every change from there on (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'The key is deleted either way, so all reads are correct. Other members keep the tombstone, and only this member’s watchers miss it.',
+    'The key is deleted either way, so all reads are correct. The other members keep the tombstone, so only watches on the restarted member miss the delete.',
   lesson: 'Recovery must handle every state that an interrupted cleanup can leave.',
   script: {
     schedule: [
@@ -354,10 +354,10 @@ const watchFutureRewound: InjectedBug = {
   id: 'watch-future-rewound',
   code: 'W7',
   source: 'etcd #20221',
-  versions: 'etcd 3.5, and 3.6 up to 3.6.1',
+  versions: 'etcd 3.5, and 3.6.0 to 3.6.1',
   title: 'A watch on a future revision receives earlier events',
   cause:
-    'A watch may start at a future revision, in which case it counts as synced and waits. When a snapshot replaced the store, it became unsynced like all other watchers, and the sync loop reset its start revision to the next revision. It then received every event, long before the revision that it had requested. The fix never lowers a watcher’s start revision.',
+    'A watch may start at a future revision, and then waits until the store reaches that revision. When a member installed a snapshot, it made all its watchers catch up with the new store, and afterwards set each watcher to continue at the store’s next revision. For a watcher that was waiting for a future revision, this lowered the start revision, so it received events from long before the revision that it had requested. The fix never lowers a watcher’s start revision.',
   guarantee: 'A watch receives no event from before its start revision (etcd Watch API).',
   check: 'watch/start-revision',
   missed: 'The events are real, ordered and unique. The client just did not request them.',
@@ -366,7 +366,7 @@ const watchFutureRewound: InjectedBug = {
     schedule: [
       `One client watches on each of three members from the distant revision ${farRevision}, and a fourth writes.`,
       'A follower is partitioned until it can catch up only from a snapshot.',
-      'Its watcher must keep waiting.',
+      'The watch on that follower must keep waiting, and deliver no events.',
     ],
     scenario: behindSnapshot(
       'bug-watch-future-rewound',
@@ -385,20 +385,20 @@ const watchNegativeStart: InjectedBug = {
   id: 'watch-negative-start',
   code: 'W8',
   source: 'etcd #20709',
-  versions: 'etcd 3.5, and 3.6 up to 3.6.5',
-  title: 'A watch from a negative revision starves the others',
+  versions: 'etcd 3.5, and 3.6.0 to 3.6.5',
+  title: 'A watch from a negative revision makes other watches miss events',
   cause:
-    'The client’s start revision was not validated. A negative revision counted as a past one, but its byte encoding sorts after all stored revisions. The sync loop reads the history once for all unsynced watchers, from the lowest revision that any of them needs. That read found nothing, and all those watchers were marked as synced.',
+    'The server did not validate a watch’s start revision. A negative revision counted as a past revision, but its byte encoding sorts after all stored revisions. The server reads the history once for all watchers that need past events, starting at the lowest revision that any of them needs. Starting at the negative revision, that read found nothing, so all those watchers were treated as caught up without receiving their events.',
   guarantee:
     'A watch’s first event is the first change at or after its start revision (etcd Watch API, resumable).',
   check: 'watch/resumable',
   missed:
-    'The client that sent the bad request notices little. Other clients, on other streams, get watches that start with a gap.',
+    'The client that sent the bad request notices little. The damage is to other clients, whose watches silently miss their first events.',
   lesson: 'Validate input at the entry point, before it can affect shared state.',
   script: {
     schedule: [
       'A client writes a key three times.',
-      'It watches it from the first of these revisions on, while another client watches from revision -1.',
+      'It watches the key from the first of those revisions, while another client watches from revision -1.',
       'The key changes once more.',
     ],
     scenario: {
@@ -430,7 +430,7 @@ const watchStartsLate: InjectedBug = {
   source: 'none',
   versions: 'none',
   title: 'A watch misses its first event',
-  cause: 'A watcher that starts in the past reads the history from after its start revision.',
+  cause: 'A watcher that starts at a past revision begins reading the history one revision too late, so it misses the event at its start revision.',
   guarantee: 'The first event is the first one at or after the start revision (etcd API, resumable).',
   check: 'watch/resumable',
   missed: 'The events that do arrive are correct.',
@@ -444,7 +444,7 @@ const watchSplitsRevision: InjectedBug = {
   source: 'none',
   versions: 'none',
   title: 'One revision’s events are split across responses',
-  cause: 'Each event of a txn is sent in a separate response.',
+  cause: 'A transaction that changes several keys produces several events with the same revision. With this bug, each of those events is sent in a separate watch response.',
   guarantee: 'All events of one revision arrive in one response (etcd API, atomic).',
   check: 'watch/atomic',
   missed: 'All events arrive, once and in order.',

@@ -33,7 +33,10 @@ export function checkInput<Value>(schema: z.ZodType, value: Value, subject: stri
   return value;
 }
 
-/** Returns null if `value` matches the schema. For callers that throw an error class of their own. */
+/**
+ * Returns the first problem with `value`, or null if it matches the schema. Use this instead of `checkInput`
+ * to throw a different error class.
+ */
 export function findProblem(schema: z.ZodType, value: unknown): InputProblem | null {
   const { error } = schema.safeParse(value, { error: describeExpectation });
   if (error === undefined) return null;
@@ -74,7 +77,10 @@ const typeNames: Readonly<Record<string, string>> = {
   nonoptional: 'present',
 };
 
-/** Returns a noun phrase, or a whole hint if the issue is about a key. */
+/**
+ * Describes what a schema expected, as a noun phrase such as "a whole number". For an unknown or invalid key
+ * it returns a complete hint instead.
+ */
 function describeExpectation(issue: z.core.$ZodRawIssue): string {
   switch (issue.code) {
     case 'invalid_type':
@@ -170,8 +176,8 @@ export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): z.ZodNu
 }
 
 /**
- * An array from an untrusted file. Unlike `z.array` it stops at the first invalid item, which bounds its
- * memory.
+ * Returns a schema for an array in an untrusted file. Unlike `z.array`, it stops at the first invalid item,
+ * so that a huge invalid array cannot exhaust memory with errors.
  */
 export function arrayOf(item: z.ZodType): z.ZodType {
   const upToFirstInvalid = (items: unknown[]): unknown[] =>
@@ -179,13 +185,19 @@ export function arrayOf(item: z.ZodType): z.ZodType {
   return z.preprocess((value) => (Array.isArray(value) ? upToFirstInvalid(value) : value), z.array(item));
 }
 
-/** A function or generator function. The simulator never waits for a Promise. */
+/**
+ * A schema for a plain function or a generator function. Async functions are rejected, because the simulator
+ * never waits for a Promise.
+ */
 export const syncFunction: z.ZodType = z.custom(
   (value) => typeof value === 'function' && !tagOf(value).includes('Async'),
   'a function that is not async',
 );
 
-/** A function whose body runs when it is called. A check that is a generator function could never fail. */
+/**
+ * A schema for a function that is neither async nor a generator. Checks must be plain functions: calling a
+ * generator function does not run its body, so such a check could never fail.
+ */
 export const plainFunction: z.ZodType = z.custom(
   (value) => tagOf(value) === 'Function',
   'a plain function, neither async nor function*',

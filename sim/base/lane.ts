@@ -1,12 +1,16 @@
 /**
- * An endpoint of the network, and its row on the timeline. Lane 0 is the world: faults, violations, goals.
+ * A row of the timeline, which represents one endpoint of the network (a machine or a client). Lane 0 is the
+ * simulation itself, and holds the faults, violations and goals.
  */
 export interface Lane {
   readonly id: number;
   /** A `member` is a machine with a role such as leader. A `client` runs the workload. */
   readonly kind: 'world' | 'member' | 'machine' | 'client';
   readonly name: string;
-  /** A machine's key in the scenario's `machines`, and the kind of that service. */
+  /**
+   * For a machine: `group` is its key in the scenario's `machines`, and `service` is the kind of that
+   * service, such as `etcd`.
+   */
   readonly group?: string;
   readonly service?: string;
   /** In a run with several services, the group that a client's workload targets. */

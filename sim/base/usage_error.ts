@@ -1,4 +1,7 @@
-/** Separate from input.ts, so that commands such as `detcd ctl` can start without loading zod. */
+/**
+ * The error class for invalid user input. It is separate from input.ts so that commands such as `detcd ctl`
+ * can start without loading zod.
+ */
 
 /** The keys and indexes that lead to a field. */
 export type FieldPath = readonly PropertyKey[];

@@ -26,13 +26,16 @@ const faultFamilies = [
 ] as const;
 
 /**
+ * A family of faults that the default nemesis can inject:
+ *
  * - `crash`: power loss of one machine or of its whole group.
  * - `kill`, `pause`: SIGKILL and SIGSTOP.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
  * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
- * - `service`: the services' own faults that have a `draw`.
+ * - `service`: the services' own fault types that define a `draw` function.
+ *
  * @useDeclaredType
  */
 export type FaultFamily = (typeof faultFamilies)[number];
@@ -40,8 +43,8 @@ export type FaultFamily = (typeof faultFamilies)[number];
 /** Options of the default nemesis. */
 export interface NemesisOptions {
   /**
-   * What to inject, or `[]` for nothing. The default is everything, but no `fullDisk` on replicas that have
-   * roles.
+   * The fault families to inject, or `[]` for none. The default is all of them, except that `fullDisk` then
+   * skips the replicas of services that have leader and follower roles, such as etcd.
    */
   readonly faults?: readonly FaultFamily[];
   /** The names of the machines and groups to target (default: all services). */
@@ -109,7 +112,8 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
 }
 
 /**
- * Whether the machine runs a program without replica roles. Such a program is usually the code under test.
+ * Whether the machine runs an ordinary program, as opposed to a replica with leader and follower roles. Such
+ * a program is usually the code under test.
  */
 function isApplication(nemesis: Nemesis, machine: number): boolean {
   return nemesis.lane(machine).kind === 'machine';
@@ -135,8 +139,8 @@ function targetsOf(nemesis: Nemesis, names: readonly string[] | undefined): numb
 }
 
 /**
- * Stops the running machines and returns a function that restarts only those, so that a program that had
- * already finished does not run again.
+ * Crashes or kills those of `machines` that are running, and returns a function that restarts them. The
+ * others are not restarted, so that a program that had already finished does not run again.
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill'): () => void {
   const running = machines.filter((each) => nemesis.isUp(each));
@@ -144,7 +148,10 @@ function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 
   return () => running.forEach((machine) => nemesis.restart(machine));
 }
 
-/** Partitions these machines from all others. Each client is on a random side. */
+/**
+ * Partitions these machines from all others, and puts each client on a random side. Returns a function that
+ * heals the partition.
+ */
 function separate(nemesis: Nemesis, machines: readonly number[]): () => void {
   const sides = [[...machines], nemesis.others(...machines)];
   for (const client of nemesis.clientEndpoints)

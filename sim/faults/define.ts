@@ -10,8 +10,9 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
   /** The fault's name in the fault schedule. It must be unique among the faults of a scenario. */
   readonly kind: Kind;
   /**
-   * The fault's parameters (see `field`). If several groups have this fault type, a fault goes to the group
-   * whose machine it names, or else to the first group.
+   * The fault's parameters (see `field`). If several groups of machines support this fault type, an injected
+   * fault is applied by the group whose machine it names. If it names no machine, the first such group
+   * applies it.
    */
   readonly fields: Of;
   /**
@@ -27,8 +28,8 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
    */
   readonly shrink?: (values: ValuesOf<Of>) => readonly NoInfer<ValuesOf<Of>>[];
   /**
-   * For a lasting fault: returns the values that end it wherever it is active. The recovery phase applies
-   * them.
+   * For a fault that stays active: returns the parameter values that end it, one set for each place where it
+   * is active. The recovery phase passes each set to `apply`.
    */
   readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];
   /**

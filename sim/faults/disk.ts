@@ -41,8 +41,9 @@ import {
 } from './fields.ts';
 
 /**
- * Classifies corruption at `place`. A service detects it in files with checksums (`bitRot`). Elsewhere the
- * service continues with a wrong state (`stateRot`).
+ * Returns the kind of damage that corrupting the file or folder `place` causes. It is `bitRot` if the service
+ * has checksums there and so detects it. Otherwise it is `stateRot`: the service continues with a wrong
+ * state.
  */
 function corruptionKind(place: string, policy: DiskPolicy): DamageKind {
   return policy.hasChecksums?.(place) === true ? 'bitRot' : 'stateRot';

@@ -27,11 +27,17 @@ export interface FaultType<Kind extends string, Of extends Fields, Verbs, Contex
   Context
 > {
   readonly kind: Kind;
-  /** The fault's parameters. An action also has `kind`, and an entry of a fault schedule also has `atNs`. */
+  /**
+   * The fault's parameters. One injection of the fault, called an action, is `{ kind, ...parameters }`. An
+   * entry of a fault schedule also has the injection's time, `atNs`.
+   */
   readonly fields: Of;
 }
 
-/** The behaviour of a fault type: everything except its name and fields. */
+/**
+ * The behaviour of a fault type: everything except its name and parameters. An `Action` is one injection of
+ * the fault, `{ kind, ...parameters }`.
+ */
 export interface FaultRules<Action, Verbs, Context> {
   /**
    * The fault's description in docs/reference/faults.md.
@@ -44,8 +50,9 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   permits?(world: Context, action: Action): boolean;
   /**
-   * Returns the damage to members' copies of the log. The fault is injected only if the fault atlas allows
-   * that damage.
+   * Returns the damage that the fault would do to members' copies of the log. The fault is injected only if
+   * the service's `DiskPolicy` allows that damage.
+   *
    * @internal
    */
   harms?(world: Context, action: Action): ReplicaDamage | null;
@@ -55,52 +62,62 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   apply(world: Context, action: Action, cause: number): void;
   /**
-   * Set if the action only annotates the run, such as a script's note. It has no effect, and its own kind of
-   * trace event.
+   * Set if this type only annotates the run, as a script's note does. It has no effect on the simulation, and
+   * is traced as an annotation instead of a fault.
+   *
    * @internal
    */
   readonly isAnnotation?: true;
   /**
-   * Set if the action sends a request and breaks nothing. The viewer draws it as a note.
+   * Set if this fault type only sends a request and breaks nothing. The viewer draws it as a note.
+   *
    * @internal
    */
   readonly isRequest?: true;
   /**
-   * Returns the actions of this kind that heal the links and clients in the recovery phase. `restoresMachine`
-   * does the same for one machine.
+   * Returns the injections of this fault type that undo its active faults on links and clients. The recovery
+   * phase applies them. `restoresMachine` does the same for the faults on one machine.
+   *
    * @internal
    */
   restores?(world: Context): readonly Action[];
   /** @internal */
   restoresMachine?(machine: Machine): readonly Action[];
   /**
-   * Describes the action for reports: `crash n2, unsynced writes are lost`.
+   * Describes one injection for reports: `crash n2, unsynced writes are lost`.
+   *
    * @internal
    */
   describe(action: Action, nameOf: NameOf): StructuredMessage;
   /**
-   * Returns the timeline label for all actions of this kind that happen at the same time.
+   * Returns one timeline label for several injections of this fault type that happen at the same time.
+   *
    * @internal
    */
   flag?(actions: readonly [Action, ...Action[]], nameOf: NameOf): FaultLabel;
   /**
-   * Whether the action ends a fault. The viewer draws it as a repair.
+   * Whether this injection ends a fault instead of starting one. The viewer draws it as a repair.
+   *
    * @internal
    */
   repairs?(action: Action): boolean;
   /**
-   * Returns shrink candidates, simplest first. Shrinking must terminate: no candidate may lead back to
-   * `action`.
+   * Returns simpler versions of an injection for the shrinker to try, simplest first. Shrinking must
+   * terminate, so no candidate may lead back to `action`.
+   *
    * @internal
    */
   shrink?(action: Action): readonly Action[];
   /**
-   * Formats the action as a nemesis call, such as `crash(2, 'drop')`. Returns null if no method expresses it.
+   * Formats an injection as a nemesis method call, such as `crash(2, 'drop')`. Returns null if no method
+   * expresses it.
+   *
    * @internal
    */
   line?(action: Action, literal: (value: unknown) => string): string | null;
   /**
-   * Draws a random action for the default nemesis. Returns null if none applies right now.
+   * Returns a random injection of this fault for the default nemesis, or null if none applies right now.
+   *
    * @internal
    */
   draw?(world: Context, options: DrawOptions): Action | null;
@@ -120,7 +137,9 @@ export interface FaultRules<Action, Verbs, Context> {
 export interface DrawOptions {
   /** The nemesis's random stream. */
   readonly random: RandomStream;
-  /** The machine of the fault's service that the nemesis has chosen. */
+  /**
+   * The machine that the nemesis has chosen as the target. It belongs to the service that defines the fault.
+   */
   readonly machine: number;
 }
 
@@ -137,7 +156,7 @@ export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
   readonly fields: Fields;
 }
 
-/** Returns a function like `fault` for faults that act on a `Context`. */
+/** Returns a function for defining fault types that act on a `Context`. It is used like `fault` below. */
 export function faultFor<Context>() {
   return <const Kind extends string, Of extends Fields>(kind: Kind, fields: Of) =>
     <Verbs = unknown>(
@@ -208,7 +227,7 @@ interface MachineClock {
   step(byNs: number): void;
 }
 
-/** Damage to the copies of these members. */
+/** The damage that a disk fault does to some members' copies of the replicated data. */
 export interface ReplicaDamage {
   /** The kinds of damage that the fault may cause. */
   readonly kinds: readonly DamageKind[];
@@ -217,7 +236,8 @@ export interface ReplicaDamage {
 }
 
 /**
- * How much disk damage a service tolerates, and how it keeps track. Without a policy, all damage is allowed.
+ * A service's hooks for limiting disk faults to the damage that it tolerates, and for tracking that damage.
+ * Without a policy, all damage is allowed.
  */
 export interface DiskPolicy {
   /**
@@ -242,7 +262,7 @@ export interface DiskPolicy {
   swapped?(one: number, two: number): void;
 }
 
-// --- what injects faults
+// --- what the nemesis methods of a fault type can use
 
 /**
  * The part of the nemesis that the methods of fault types use: a read-only view of the world, and `inject`.
@@ -348,7 +368,10 @@ export function formatShortDuration(time: number): string {
 
 // --- shrink candidates
 
-/** Returns every copy of `settings` that lacks one entry. Never returns an empty object. */
+/**
+ * Returns shrink candidates for `settings`: each is a copy with one entry removed. Returns no candidates if
+ * `settings` has fewer than two entries.
+ */
 export function withoutOne<Settings extends object>(settings: Settings): Settings[] {
   const entries = Object.entries(settings);
   if (entries.length < 2) return [];

@@ -5,8 +5,8 @@
 import * as z from 'zod';
 import { checkInput, wholeNumber } from '../base/input.ts';
 
-// The public types import zod's, which name `URL`. This lets them compile without the types of Node or the
-// DOM.
+// detcd's public types import zod's types, which refer to `URL`. This empty declaration lets them compile in
+// a project that has neither Node's nor the DOM's type definitions.
 declare global {
   interface URL {}
 }
@@ -24,13 +24,19 @@ export type MachineList = string | readonly MachineRef[];
  */
 export type ReferenceTarget = 'machine' | 'member' | 'endpoint' | 'client';
 
-/** Maps references to numbers. Returns undefined if none of the referenced machines remains. */
+/**
+ * Translates the machines that a fault names to machine numbers. Its methods return undefined if none of the
+ * named machines exists any more, for example after shrinking removed them.
+ */
 export interface ReferenceMapper {
   one(machine: MachineRef): number | undefined;
   many(machines: MachineList): readonly number[] | undefined;
 }
 
-/** A field that names machines. A script passes an `Input`, and the fault schedule has a `Value`. */
+/**
+ * A fault parameter that names machines. A script passes an `Input`, which may use names, and the fault
+ * schedule records a `Value`, which uses numbers.
+ */
 export interface MachineField<Value, Input = Value> {
   /** The schema of the recorded value. */
   readonly schema: z.ZodType<Value>;
@@ -78,7 +84,7 @@ export const endpointList = referenceList('endpoint');
 export const nanoseconds = wholeNumber(0);
 export const per10k = wholeNumber(0, 10_000);
 
-/** Milliseconds in a range, both ends included. Fractions are allowed. */
+/** Returns a schema for a number of milliseconds in a range, both ends included. Fractions are allowed. */
 export function millisecondsBetween(min: number, max: number): z.ZodNumber {
   const expected = `milliseconds from ${min} to ${max}`;
   return z.number(expected).min(min, expected).max(max, expected);
@@ -91,8 +97,8 @@ export const aDuration = millisecondsBetween(0, 9_000_000_000);
 export const aTimeout = z.union([aDuration, z.literal(Infinity)]);
 
 /**
- * Validates the arguments of a nemesis method as the script wrote them. Throws UsageError. A method needs
- * this for every argument that does not become a field of its fault unchanged and under the same name.
+ * Validates the arguments of the nemesis method `verb` as the script wrote them. Throws UsageError. `inject`
+ * validates only a fault's fields, so a method must call this for each argument that it converts or renames.
  */
 export function checkArguments<Name extends string>(
   verb: string,
@@ -103,7 +109,7 @@ export function checkArguments<Name extends string>(
     if (!type.safeParse(values[name as Name]).success) checkInput(z.object({ [name]: type }), values, verb);
 }
 
-/** The type of `field`. */
+/** The type of the exported `field` object, which provides the field types for `defineFault`. */
 export interface FieldTypes {
   /** One machine of the service that has the fault. */
   readonly machine: MachineField<number, MachineRef>;
@@ -144,7 +150,10 @@ export function schemaOf(fields: Fields): z.ZodType {
   return schema;
 }
 
-/** Returns a copy of the action with its references mapped, or null if a reference has no machine left. */
+/**
+ * Returns a copy of a fault with the machines that it names translated by a mapper. Returns null if one of
+ * its fields has no machine left.
+ */
 export function mapReferences<Action extends object>(
   fields: Fields,
   action: Action,
@@ -159,7 +168,7 @@ export function mapReferences<Action extends object>(
   return copy as Action;
 }
 
-/** Lists the references of a valid action, each with the name of its field. */
+/** Lists the machines and clients that a valid fault names, each with the field that names it. */
 export function referencesIn(
   fields: Fields,
   action: object,

@@ -5,15 +5,17 @@ import type { MachineList, MachineRef } from './fields.ts';
 import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
 
 /**
- * The nemesis methods of the generic faults. Each fault type implements its own in `verbs`. They are declared
- * here because the compiler drops docstrings from inferred types.
+ * The nemesis methods of the generic faults. Each method is implemented in the `verbs` field of its fault
+ * type's definition. The methods are declared again here because the compiler drops docstrings from inferred
+ * types.
  */
 export interface FaultMethods {
   /**
-   * Simulates a power loss. For SIGKILL, use `kill`.
+   * Simulates a power loss. For SIGKILL, use `kill`. `mode` decides which unsynced writes survive (default
+   * 'random').
    *
-   * If the disk has lied about a sync, unsynced writes are dropped instead of torn. Tearing them would leave
-   * a corrupt database, while a lying disk is only meant to leave a stale one. `mode` defaults to 'random'.
+   * If the disk has reported a sync as successful without persisting it, unsynced writes are dropped instead
+   * of torn. That fault is meant to leave a stale database, and tearing would leave a corrupt one.
    */
   crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
   /**
@@ -49,8 +51,9 @@ export interface FaultMethods {
   /** Ends all partitions and holds, and delivers the held messages. */
   heal(): void;
   /**
-   * Changes every link from now on. An absent setting is that of the scenario's `links`, so `{}` restores
-   * them. Probabilities are per message, in parts per 10,000.
+   * Changes the parameters of every link from now on. An omitted parameter returns to its value in the
+   * scenario's `links`, so `{}` restores the normal network. Probabilities are per message, in parts per
+   * 10,000.
    */
   links(change: LinksChange): void;
   /**

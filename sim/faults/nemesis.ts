@@ -54,7 +54,7 @@ export interface GroupView {
   commitIndex?(member: number): number;
 }
 
-/** A service's own fault that can be drawn at random. */
+/** A service-specific fault type that the default nemesis can inject with random parameters. */
 export interface RandomFault {
   /** The service's name in `machines`. */
   readonly group: string;
@@ -79,7 +79,7 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   apply(action: AnyAction): boolean;
 }
 
-/** A member exits within this time after SIGTERM, unless its disk is stalled. */
+/** How long to wait for a member to exit after SIGTERM. It takes longer only if its disk is stalled. */
 const stopTimeoutMs = 10_000;
 
 /** How often a script polls for the current leader. */
@@ -93,7 +93,7 @@ const repetitions = z.union([aCount, z.literal(Infinity)]);
 
 const genericVerbs: FaultMethods = verbsOf(genericFaults);
 
-// The constructor adds these methods, in the same way as a run adds the verbs of its services.
+// The constructor assigns these methods at run time, in the same way that a run adds its services' methods.
 // oxlint-disable-next-line typescript/no-unsafe-declaration-merging
 export interface Nemesis extends FaultMethods {}
 
@@ -119,7 +119,10 @@ export class Nemesis implements VerbHost {
    * vetoes it.
    */
   inject(action: Parameters<VerbHost['inject']>[0]): boolean;
-  /** Injects a service's own fault (see `defineFault`) with these values. Returns the same as above. */
+  /**
+   * Injects a service's own fault (see `defineFault`) with these parameter values. Returns false if it does
+   * not apply right now, or if its service vetoes it.
+   */
   inject<Of extends Fields>(type: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean;
   inject(actionOrType: AnyAction, values?: object): boolean {
     // A fault without fields needs no values, so their absence does not identify the overload.
@@ -134,7 +137,10 @@ export class Nemesis implements VerbHost {
 
   // --- names
 
-  /** Returns the number of one machine or client. */
+  /**
+   * Resolves a machine's or client's name or number to its endpoint number. Throws UsageError if it does not
+   * name exactly one.
+   */
   machine(name: MachineRef): number {
     const { lanes } = this.host;
     if (typeof name !== 'string')
@@ -146,7 +152,10 @@ export class Nemesis implements VerbHost {
     );
   }
 
-  /** Returns the numbers of a group or a list. The default is the current members of all services. */
+  /**
+   * Resolves a group name or a list of machines to machine numbers. Without an argument, returns the current
+   * members of all services.
+   */
   machines(names?: MachineList): number[] {
     const { host } = this;
     if (names === undefined) return [...host.groups.values()].flatMap(({ members }) => members);
@@ -236,12 +245,12 @@ export class Nemesis implements VerbHost {
     return this.host.diskPolicy(this.machine(member)).mediaFolder ?? '';
   }
 
-  /** The scenario's `links`: the network without faults. */
+  /** The link parameters of the network without faults, from the scenario's `links`. */
   get usualLinks(): LinkParameters {
     return this.host.usualLinks;
   }
 
-  /** The services' own faults that can be drawn at random. */
+  /** The service-specific fault types that the default nemesis can inject with random parameters. */
   get randomFaults(): readonly RandomFault[] {
     return this.host.randomFaults;
   }
@@ -256,7 +265,8 @@ export class Nemesis implements VerbHost {
    * Returns the members of all services except the given machines. The workload's clients are not included.
    */
   others(...machines: readonly MachineRef[]): number[] {
-    // Numbers are not checked, so that `others(leader())` also works without a leader.
+    // Do not validate numbers, so that `others(leader())` also works when there is no leader and `leader()`
+    // returns 0.
     const excluded = machines.flatMap((each) => (typeof each === 'string' ? this.machines(each) : each));
     return this.machines().filter((machine) => !excluded.includes(machine));
   }

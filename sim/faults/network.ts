@@ -64,7 +64,10 @@ export function arrow({ from, to }: LinkEndpoints, nameOf: NameOf): string {
   return `${memberNames(from, nameOf)} \u2192 ${memberNames(to, nameOf)}`;
 }
 
-/** Labels simultaneous link faults. The two directions between two groups are shown as one partition. */
+/**
+ * Returns one timeline label for link faults that happen at the same time. Faults in both directions between
+ * two groups are shown as a single partition.
+ */
 function groupFlag(
   actions: readonly [LinkEndpoints & { readonly only?: readonly string[] }, ...LinkEndpoints[]],
   nameOf: NameOf,
@@ -94,7 +97,10 @@ export function fewerEnds<Action extends LinkEndpoints>(action: Action): Action[
   ];
 }
 
-/** Returns shrink candidates that each affect only one of the action's message types. */
+/**
+ * Returns shrink candidates for a fault that affects several message types. Each candidate affects only one
+ * of those types.
+ */
 function fewerTypes<Action extends { readonly only?: readonly MessageTypeName[] }>(action: Action): Action[] {
   const { only = [] } = action;
   return only.length < 2 ? [] : only.map((type) => ({ ...action, only: [type] }));
@@ -358,7 +364,7 @@ const heal = fault(
 
 // --- link parameters
 
-/** Describes the probabilities that are above zero. */
+/** Describes a link's loss, duplication, reordering and corruption rates, leaving out those that are zero. */
 function describeRates({
   lossPer10k = 0,
   duplicatePer10k = 0,
@@ -415,7 +421,7 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     );
   },
   repairs: (action) => action.lossPer10k === 0 && action.duplicatePer10k === 0,
-  /** Resets one parameter at a time to its default. */
+  /** Returns shrink candidates that each reset one link parameter to its default. */
   shrink(action) {
     const names = ['lossPer10k', 'duplicatePer10k', 'reorderPer10k', 'delayMinNs', 'delayMeanNs'] as const;
     return names

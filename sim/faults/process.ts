@@ -23,12 +23,15 @@ const crashModeDescriptions = {
 const crashModes = Object.keys(crashModeDescriptions) as CrashMode[];
 export const aCrashMode = z.enum(crashModes);
 
-/** Whether a power loss would change the disk. A machine keeps its page cache when its process ends. */
+/**
+ * Whether a power loss would change what the disk returns. That can be so even while the process is down,
+ * because the machine keeps its page cache.
+ */
 function hasVolatileState(disk: DiskView): boolean {
   return disk.hasUnsynced() || disk.hidesLoss;
 }
 
-/** Returns the selected member if its process is running or paused, and 0 otherwise. */
+/** Returns the member that is selected in the viewer if its process is running or paused, and 0 otherwise. */
 export function runningOf(target: MenuTarget): number {
   return target.kind === 'member' && target.life !== 'down' ? target.member : 0;
 }

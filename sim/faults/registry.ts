@@ -54,7 +54,9 @@ const machineGroups = [
   ['Clock', clockFaults],
 ] as const;
 
-/** Returns the faults that a scenario can have. */
+/**
+ * Returns a registry of the fault types that a scenario supports: the generic ones and those of its services.
+ */
 export function faultsOf({
   machines,
 }: {
@@ -63,7 +65,7 @@ export function faultsOf({
   return new FaultRegistry(Object.values(machines));
 }
 
-/** A set of faults with distinct kinds. */
+/** A set of fault types, each with a distinct `kind`. */
 export class FaultRegistry {
   private readonly byKind = new Map<string, AnyFaultType>(genericFaults.map((each) => [each.kind, each]));
   /** For each fault kind, the kinds of the services that define it. Generic faults have no entry. */
@@ -96,8 +98,8 @@ export class FaultRegistry {
   }
 
   /**
-   * Whether the action works on any machine. An action with `only` does not, because it names raft message
-   * types.
+   * Whether this fault can be injected on a machine of any service. A fault with an `only` field cannot,
+   * because that field names Raft message types.
    */
   isGeneric(action: FaultAction): boolean {
     return (
@@ -110,8 +112,8 @@ export class FaultRegistry {
   // --- validation
 
   /**
-   * Returns the action's fault type. Throws UsageError if the action is malformed or names a machine that the
-   * run does not have.
+   * Validates one injection of a fault and returns its fault type. Throws UsageError if it is malformed or
+   * names a machine that the run does not have.
    */
   checkAction({ kind, ...values }: AnyAction, lanes: readonly Lane[], subject: string): AnyFaultType {
     const known = this.byKind.get(kind);
@@ -147,7 +149,8 @@ export class FaultRegistry {
   }
 
   /**
-   * Validates a trace file's faults. Unknown kinds pass, because they can still be shown. Throws UsageError.
+   * Validates the fault schedule of a trace file. Faults of unknown kinds are accepted, because they can
+   * still be displayed from their recorded descriptions. Throws UsageError.
    */
   checkRecorded({
     faultSchedule,
@@ -159,7 +162,7 @@ export class FaultRegistry {
     );
   }
 
-  /** Parses the action in the text of a `fault` event. Returns null if it is malformed. */
+  /** Parses the JSON text of a `fault` trace event. Returns the fault, or null if the text is malformed. */
   actionIn(text: string): FaultAction | null {
     try {
       const action = JSON.parse(text) as FaultAction;
@@ -176,7 +179,7 @@ export class FaultRegistry {
 
   // --- descriptions
 
-  /** Describes an action: `crash n2, unsynced writes are lost`. */
+  /** Describes a fault: `crash n2, unsynced writes are lost`. */
   describe(action: AnyAction, { lanes, faultDescriptions }: FaultNames): StructuredMessage {
     return (
       this.find(action)?.describe(action, namesOf(lanes)) ??
@@ -193,8 +196,8 @@ export class FaultRegistry {
   }
 
   /**
-   * Labels simultaneous actions for the timeline: `partition n1 | n2 n3`. Actions of a different kind than
-   * the first are ignored.
+   * Returns one timeline label for faults that happen at the same time: `partition n1 | n2 n3`. Faults of a
+   * different kind than the first are ignored.
    */
   flag(actions: readonly FaultAction[], run: FaultNames): FaultLabel {
     const alike = actions.filter(({ kind }) => kind === actions[0]?.kind) as [FaultAction];
@@ -207,19 +210,19 @@ export class FaultRegistry {
     );
   }
 
-  /** Whether the action ends another fault. */
+  /** Whether this fault ends another fault, as a restart ends a crash. */
   isRepair(action: FaultAction): boolean {
     return this.find(action)?.repairs?.(action) ?? false;
   }
 
-  /** Whether the action is a client's request, which breaks nothing. */
+  /** Whether this fault only sends a request and breaks nothing. */
   isRequest(action: FaultAction): boolean {
     return this.find(action)?.isRequest ?? false;
   }
 
   /**
-   * Lists what each fault offers for a target. The caller filters by `isGeneric` for other services'
-   * machines.
+   * Returns the entries of the viewer's fault menu for the selected target. If the target is not an etcd
+   * member, the caller must keep only the entries that pass `isGeneric`.
    */
   menu(target: MenuTarget): MenuItem[] {
     return this.all.flatMap((each) => {
@@ -239,7 +242,7 @@ export class FaultRegistry {
 
   // --- shrinking
 
-  /** Returns simpler variants of an action, simplest first. */
+  /** Returns simpler variants of a fault for the shrinker to try, simplest first. */
   shrinkCandidates(action: FaultAction): readonly FaultAction[] {
     return (this.find(action)?.shrink?.(action) ?? []) as readonly FaultAction[];
   }
@@ -271,7 +274,7 @@ function namesOf(lanes: readonly Lane[]): NameOf {
   return (endpoint) => lanes[endpoint]?.name ?? `#${endpoint}`;
 }
 
-/** Lists the machines or clients that a reference may name, with their numbers. */
+/** Lists the machines or clients that a fault's field with this `target` may name, with their numbers. */
 function choicesFor(
   target: ReferenceTarget,
   lanes: readonly Lane[],

@@ -30,7 +30,7 @@ const goal = fault('goal', { goal: z.string() })({
   line: (action, literal) => `reached(${literal(action.goal)})`,
 });
 
-/** The faults that every scenario has, in the order in which they are healed. */
+/** The fault types that every scenario has. When all faults are healed, they are healed in this order. */
 export const genericFaults = [
   ...lifeFaults,
   ...networkFaults,
@@ -69,7 +69,7 @@ export function formatShortTime(atNs: number): string {
   return `${(atNs / 1e9).toFixed(3)} s`;
 }
 
-/** Whether the action only annotates the run and has no effect on it. */
+/** Whether a fault schedule entry only annotates the run, as notes and goals do, and has no effect on it. */
 export function isAnnotation({ kind }: AnyAction): boolean {
   return genericFaults.some((each) => each.kind === kind && each.isAnnotation === true);
 }

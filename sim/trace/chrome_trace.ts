@@ -8,7 +8,10 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, customMessageTypes, roleNames, statusNames } from './kinds.ts';
 import type { RecordedEvents, RecordedRun } from './run_info.ts';
 
-/** The thread ids of a member's process. A client has one thread per history process instead. */
+/**
+ * The thread ids within a member's process in the exported trace. A client's process instead has one thread
+ * for each logical process of its history.
+ */
 const Thread = { role: 1, messages: 2 } as const;
 
 interface OpenSlice {
@@ -18,7 +21,7 @@ interface OpenSlice {
 
 type Args = Readonly<Record<string, string | number>>;
 
-/** The format measures time in microseconds, and allows fractions. */
+/** Converts nanoseconds to the format's unit, microseconds, which may be fractional. */
 const micros = (ns: number): number => ns / 1000;
 
 /**

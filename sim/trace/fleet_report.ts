@@ -1,4 +1,7 @@
-/** A fleet's results. `detcd fleet report` writes it and the viewer reads it. Times are ISO 8601. */
+/**
+ * The results of a fleet, a set of machines that run seeds in the background. `detcd fleet report` writes
+ * this report and the viewer reads it. Times are ISO 8601.
+ */
 export interface FleetReport {
   /** This field comes first, so that the first bytes of a file identify its format. */
   readonly kind: 'detcd fleet';
@@ -7,9 +10,12 @@ export interface FleetReport {
   readonly jobs: { readonly waiting: number; readonly running: number };
   /** The machines that finished a batch within the last hour. */
   readonly machines: readonly { readonly name: string; readonly seedsPerHour: number }[];
-  /** Continuous campaigns first, then the most recent ones. */
+  /**
+   * The campaigns (runs of many seeds on one build). Continuous campaigns come first, then the most recent
+   * ones.
+   */
   readonly campaigns: readonly CampaignRow[];
-  /** Open failures come first. */
+  /** The distinct failures found. Those that are still open come first. */
   readonly failures: readonly FleetFailure[];
   /** For the most recent batches: how many runs reached each goal, and how often each failpoint fired. */
   readonly goals: Readonly<Record<string, number>>;

@@ -22,12 +22,15 @@ const namedArguments: Readonly<Record<string, readonly string[]>> = {
 const linesFormat = 'detcd trace lines';
 const linesVersion = 1;
 
-/** The first line. */
+/** The first line of a JSON lines trace. */
 interface LinesHeader {
   readonly format: typeof linesFormat;
   readonly version: number;
   readonly info: RunInfo;
-  /** The string table. It is omitted if it equals the events' strings in order of first use. */
+  /**
+   * The trace's string table. It is omitted if a reader can rebuild it by collecting the events' strings in
+   * order of first use.
+   */
   readonly texts?: readonly string[];
 }
 
@@ -223,7 +226,7 @@ export class JsonLinesReader {
   }
 }
 
-/** Lane numbers have 16 bits. */
+/** The largest lane number. The trace stores lane numbers in 16 bits. */
 const lanesMax = 0xffff;
 
 function isWhole(value: unknown, low: number, high: number): value is number {

@@ -14,7 +14,7 @@ interface KindSchema {
    * none.
    */
   readonly args: readonly string[];
-  /** What the event's `cause` points at. */
+  /** The kind of event that this event's `cause` refers to. */
   readonly cause: 'none' | 'input' | 'send' | 'start' | 'invoke';
 }
 
@@ -25,14 +25,15 @@ const schema = <const Name extends string, const Args extends readonly string[]>
 ) => ({ name, cause, args });
 
 export const kindSchemas = [
-  // Process lifecycle. `incarnation` counts starts. A crash's `text` describes each file's unsynced sectors.
+  // Process lifecycle. `incarnation` counts the machine's starts. A crash's `text` lists how many unsynced
+  // sectors of each file were kept and lost.
   schema('boot', 'none', ['incarnation']),
   schema('recovered', 'input', ['entries', 'commit', 'cutBytes', 'snapshot']),
   schema('crash', 'input', ['keptSectors', 'droppedSectors', 'tornFiles', 'mode', 'text']),
   schema('pause', 'input', []),
   schema('resume', 'input', []),
   schema('failed', 'input', ['text']),
-  // Raft state of the lane's member after an input. `role` is an index into `roleNames`.
+  // A member's Raft state, recorded on its lane when the state changes. `role` is an index into `roleNames`.
   schema('role', 'input', ['role', 'term', 'leader']),
   schema('vote', 'input', ['term', 'votedFor']),
   schema('append', 'input', ['firstIndex', 'count', 'term', 'bytes']),
@@ -61,7 +62,8 @@ export const kindSchemas = [
   schema('responseSend', 'input', ['to', 'operation']),
   schema('responseDeliver', 'send', ['from', 'operation']),
   schema('requestDrop', 'send', ['from', 'operation', 'reason']),
-  // Disk. `file` is an index into the string table. What `syncStart` covers is durable from `syncDone` on.
+  // Disk operations. `file` is an index into the string table. The data that a `syncStart` covers is durable
+  // from its `syncDone` on.
   schema('write', 'input', ['file', 'offset', 'bytes']),
   schema('syncStart', 'input', ['file', 'bytes']),
   schema('syncDone', 'start', ['file', 'error']),
@@ -139,7 +141,7 @@ export const operationKindNames = ['put', 'get', 'delete', 'compareAndSwap', 'ot
 
 export const crashModeNames = ['keep', 'drop', 'tear', 'random'] as const satisfies readonly CrashMode[];
 
-/** The result of a sync. */
+/** The possible results of a sync. A `syncDone` event's `error` is an index into this list. */
 export const diskErrorNames = ['none', 'EIO', 'ENOSPC', 'ENOENT', 'EROFS'] as const;
 
 export const logLevelNames = ['debug', 'info', 'warning', 'error'] as const;

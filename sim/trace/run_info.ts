@@ -39,7 +39,10 @@ export interface RunInfo {
    * One warning for each call whose result the seed does not control. Such a call may cause nondeterminism.
    */
   readonly unseededWarnings?: readonly string[];
-  /** The ids of client operations that `ClientLoad` does not count, such as lease renewals and sign-ins. */
+  /**
+   * The ids of client operations that are not steps of a workload script, such as lease renewals and
+   * authentication. The operation numbers in `ClientLoad` skip them.
+   */
   readonly unscriptedOperations?: readonly number[];
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
@@ -51,9 +54,9 @@ export interface RunOptions {
   readonly durationMs: number;
   /** The number of spare machines that can join the cluster. Absent if there are none. */
   readonly spares?: number;
-  /** The operations that a shrunk run keeps. Absent if every client runs its whole script. */
+  /** The client operations that remain after shrinking. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
-  /** Absent if all knobs have their default values. */
+  /** The limits that this run changed from their defaults. Absent if there are none. */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
   /** The imported data directories that the first members started on. A replay needs the same directories. */
@@ -111,7 +114,10 @@ export interface Verdict {
   readonly damage?: DiskDamage;
 }
 
-/** `inconclusive`: no violation was found, but the run does not show that the properties hold. */
+/**
+ * The outcome of a run. `inconclusive` means that no violation was found, but the run does not show that the
+ * properties hold.
+ */
 export type VerdictName = 'passed' | 'failed' | 'inconclusive';
 
 /** Classifies a run. A run that did not pass and has no violation is inconclusive. */
@@ -121,7 +127,10 @@ export function verdictNameOf({ passed, violations }: Verdict): VerdictName {
 }
 
 export interface DiskDamage {
-  /** `unrestricted` if the fault atlas was ever in that mode during the run. */
+  /**
+   * The mode of the fault atlas, which limits disk damage. It is `unrestricted` if the limits were lifted at
+   * any time during the run.
+   */
   readonly mode: AtlasMode;
   readonly members: readonly DamagedMember[];
   /**
@@ -146,7 +155,8 @@ export interface DamagedMember {
   readonly copy: 'repaired' | 'damaged' | 'forgetful';
 }
 
-/** Totals of a run: virtual time in nanoseconds, and counts of events, operations, messages and faults. */ export interface RunSummary {
+/** The totals of a run: its length in virtual time, and counts of events, operations, messages and faults. */
+export interface RunSummary {
   /** The run's length in nanoseconds of virtual time. */
   readonly virtualNs: number;
   /** The number of events that the scheduler handled. */

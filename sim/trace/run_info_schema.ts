@@ -9,14 +9,14 @@ const text = z.string();
 const flag = z.boolean();
 const integer = z.int();
 const count = wholeNumber(0);
-/** A string that is printed as part of a line. */
+/** A string without control characters, which is safe to print within a line. */
 const name = text.refine((value) => !/\p{Cc}/u.test(value), 'a string on one line');
 
 const messageFields = { messageId: name, fields: z.object({}), message: text };
 const message = z.object(messageFields);
 const sourceLine = z.object({ file: name, package: z.optional(name), line: count });
 
-/** A `Violation` in a file. */
+/** The schema of a `Violation` in a trace file. */
 export const violationSchema = z.object({
   ...messageFields,
   id: name,
@@ -27,12 +27,15 @@ export const violationSchema = z.object({
   evidence: arrayOf(integer),
 });
 
-/** A list of `ClientLoad` in a file or a link. */
+/** The schema of a list of `ClientLoad` in a trace file or a viewer link. */
 export const loadSchema = arrayOf(
   z.object({ client: count, operations: arrayOf(z.object({ first: count, last: count, atNs: count })) }),
 );
 
-/** Other fields are allowed, because another build may have written them. */
+/**
+ * The schema of `RunInfo`. Unknown fields are allowed, because another version of detcd may have written
+ * them.
+ */
 const runInfo = z.object({
   build: name,
   scenario: name,

@@ -9,7 +9,8 @@ import { arityOfKind, Kind } from './kinds.ts';
 const initialEvents = 4096;
 const initialArguments = 16384;
 /**
- * The digest's state is saved at this interval of events, which bounds the cost of computing a prefix digest.
+ * The digest's state is saved once every this many events, which bounds the cost of computing the digest of a
+ * prefix.
  */
 export const digestStride = 1024;
 
@@ -27,7 +28,7 @@ export class Trace {
   argumentsLength = 0;
   readonly strings: string[] = [];
 
-  /** Virtual time of the events that follow. Set by the scheduler. */
+  /** The virtual time that is recorded for the events added next. The scheduler sets it. */
   nowNs = 0;
 
   private readonly stringIds = new Map<string, number>();
@@ -117,9 +118,9 @@ export class Trace {
   }
 
   /**
-   * Shares `other`'s columns instead of keeping a copy, which saves memory for a timeline's keyframes.
-   * `other` must be a trace of the same run that is at least as long, so that this trace only rewrites
-   * identical rows.
+   * Replaces this trace's columns with references to those of `other`, which saves memory for the viewer's
+   * keyframes. `other` must be a trace of the same run that is at least as long. Events that this trace adds
+   * later then overwrite shared rows with identical values.
    */
   shareColumns(other: Trace): void {
     assert(

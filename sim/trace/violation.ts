@@ -1,5 +1,6 @@
 /**
- * Properties and their violations. Grouping, shrinking, the fleet, the viewer and tests all go by these ids.
+ * The types of properties and their violations. Failure grouping, shrinking, the fleet, the viewer and tests
+ * all identify a violation by its property's id.
  */
 import type { StructuredMessage } from '../base/message.ts';
 
@@ -35,7 +36,7 @@ export interface SourceLocation extends SourceLine {
 export interface Violation extends StructuredMessage {
   /** The id of the property. */
   readonly id: string;
-  /** Virtual time. */
+  /** The virtual time of the violation, in nanoseconds. */
   readonly atNs: number;
   /** The place in the user's code that reported the violation, if known. */
   readonly location?: SourceLocation;
@@ -53,21 +54,27 @@ export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 
 /** The outcome of checking one property. */
 export interface CheckResult extends Property {
   /**
-   * `not guaranteed` means that the property does not hold, but the system does not guarantee it under these
-   * faults.
+   * The result of the check. `not guaranteed` means that the property does not hold, but the system does not
+   * guarantee it under the run's faults.
    */
   readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised';
   /** How much was checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }
 
-/** What a checker of a workload returns for one property. The runner derives the status. */
+/**
+ * The result that a workload's checker returns for one property. The runner derives the check's status from
+ * it.
+ */
 export interface PropertyReport extends Property {
   /** What was checked, such as the number of operations. */
   readonly detail?: StructuredMessage;
   /** The violations, each with its virtual time in nanoseconds. Empty if the property held. */
   readonly violations: readonly (StructuredMessage & ViolationContext & { readonly atNs: number })[];
-  /** A loss that the system does not guarantee to prevent. The run passes and reports it. */
+  /**
+   * Describes data loss that occurred but that the system does not guarantee to prevent. The run still
+   * passes, and its report includes this message.
+   */
   readonly notGuaranteed?: StructuredMessage;
 }
 
@@ -82,9 +89,9 @@ export function createViolation(
 }
 
 /**
- * Two violations with the same key are treated as the same bug: the same property, and the same source line
- * and callers or, without one, the same kind of message. Field values never count, because they differ from
- * seed to seed.
+ * Returns a key that is equal for violations that count as the same bug. It consists of the property id and
+ * the source line with its callers. If there is no source line, the message id is used instead. Message field
+ * values are left out, because they differ from seed to seed.
  */
 export function violationKey({
   id,

@@ -22,13 +22,16 @@ import type { RandomStream } from './random.ts';
 export interface LinkParameters {
   /** The minimum one-way delay. */
   readonly delayMinNs: number;
-  /** Mean of the exponential part above the minimum. */
+  /** The mean of the exponentially distributed delay that is added to the minimum. */
   readonly delayMeanNs: number;
   /** The probability that a message is lost, in parts per 10,000. */
   readonly lossPer10k: number;
   /** The probability that a message arrives twice, in parts per 10,000. */
   readonly duplicatePer10k: number;
-  /** A message that is not reordered never overtakes an earlier one on its link (as on one TCP stream). */
+  /**
+   * The probability that a message may overtake earlier ones on its link, in parts per 10,000. All other
+   * messages stay in order, as on one TCP stream.
+   */
   readonly reorderPer10k: number;
 }
 
@@ -277,10 +280,10 @@ interface HeldEntry {
   readonly message: HeldMessage;
 }
 
-/** Selects some of a link's held messages. */
+/** Selects some of the messages that a `hold` fault is keeping on a link. */
 interface HeldFilter {
   readonly traffic: TrafficSet;
-  /** The maximum number of messages, oldest first. */
+  /** Selects at most this many messages, starting with the oldest. */
   readonly first: number;
 }
 
@@ -350,7 +353,10 @@ class Link {
     return arrival;
   }
 
-  /** Draws whether a message is corrupted. A separate random stream keeps the delays unchanged. */
+  /**
+   * Randomly decides whether a message is corrupted. It uses a separate random stream, so that enabling
+   * corruption does not change message delays.
+   */
   corrupts(): boolean {
     if (this.own === null || this.own.corruptPer10k === 0) return false;
     this.corruption ??= this.random.fork('corrupt');

@@ -88,9 +88,9 @@ export class RandomStream implements Random {
 }
 
 /**
- * Quantiles of the exponential distribution with mean 1, in 1/65536: entry i is -ln(1 - i/256). The last one
- * is cut at ln(1024), where the tail beyond holds 0.1 % of the mass. A literal table, because Math.log
- * differs between engines.
+ * Quantiles of the exponential distribution with mean 1, in units of 1/65536. Entry i is -ln(1 - i/256). The
+ * last entry would be infinite, so it is capped at ln(1024). The table is a literal because Math.log gives
+ * different results in different JavaScript engines.
  */
 // prettier-ignore
 const exponentialQuantiles = Int32Array.of(

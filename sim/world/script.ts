@@ -126,12 +126,14 @@ export function wakeDelayNs(wait: ScriptWait): number {
   return isSleep(wait) ? wait.ns : conditionPollMs * nsPerMs;
 }
 
-/** This many generators that were created but never started indicate a missing `yield*`. */
+/**
+ * If a script has created this many generators without starting them, it is reported as missing a `yield*`.
+ */
 const unstartedMax = 10;
 
 /**
- * A generator that is still not started after this many waits also indicates a missing `yield*`. Most
- * workloads never end, so the check cannot wait for the end.
+ * If a generator is still not started after its script has waited this many times, the script is reported as
+ * missing a `yield*`. Most workloads never end, so the check cannot be left to the end of the script.
  */
 const unstartedWaitsMax = 100;
 
@@ -154,13 +156,19 @@ export function script<Make extends (...args: never[]) => unknown>(
 
 /** How the calls that a user's script makes on an object are checked. */
 export interface CallRules {
-  /** The properties whose own methods are checked too. Their calls are named `property.method`. */
+  /**
+   * The object's properties whose methods are checked too. Calls of those methods are named
+   * `property.method`.
+   */
   readonly nested?: readonly string[];
   /** Returns a description of the problem with a call's arguments, or null if they are valid. */
   readonly checkArguments?: (call: string, args: readonly unknown[]) => string | null;
 }
 
-/** Returns a view of the object in which every method is wrapped with `script`. */
+/**
+ * Returns a proxy of the object whose methods validate their arguments by `rules` and report a missing
+ * `yield*` (see `script`).
+ */
 export function watchCalls<Holder extends object>(
   holder: Holder,
   rules: CallRules = {},
@@ -192,8 +200,8 @@ export function* runUserScript<Subject extends object>(
   start: (subject: Subject) => Script | undefined,
   rules?: CallRules,
 ): Script {
-  // One error per unstarted generator, with the number of waits before it. The error is created at the call,
-  // so that its stack has the right line.
+  // Maps each generator that has not started to the script's wait count when it was created. The key is the
+  // error to throw for it, which is created at the call so that its stack trace has the right line.
   const unstarted = new Map<ScriptError, number>();
   let waits = 0;
   const last = (): ScriptError | undefined => [...unstarted.keys()].at(-1);

@@ -26,7 +26,10 @@ export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT';
 export interface TcpHandler {
   /** Called when an outgoing connection is established. */
   onConnected?(): void;
-  /** Null is the end of the stream. The bytes occupy the window until they are passed to `consume`. */
+  /**
+   * Called with received bytes, or with null at the end of the stream. The bytes count against the peer's
+   * send window until the process calls the socket's `consume`.
+   */
   onData(bytes: Uint8Array | null): void;
   /** Called when the connection fails or is reset. */
   onError(code: TcpErrorCode): void;
@@ -44,7 +47,10 @@ export interface TcpSegment {
   readonly cause: number;
 }
 
-/** Connects TCP to the scheduler and the trace. `sent` and the returned numbers are trace events. */
+/**
+ * Connects TCP to the scheduler and the trace. The returned numbers are trace event ids, and `sent` is the id
+ * that `onSend` returned.
+ */
 export interface TcpHost {
   readonly network: VirtualNetwork;
   nowNs(): number;
@@ -97,9 +103,9 @@ const keyOf = ({ machine, port }: TcpAddress): string => `${machine}:${port}`;
 /** The ports of all machines of a world. */
 export class TcpNetwork {
   readonly host: TcpHost;
-  /** By `machine:port`. */
+  /** The active listeners, keyed by `machine:port`. */
   readonly bindings = new Map<string, Binding>();
-  /** Every address that has had a listener. `isLocal` if other machines could never reach it. */
+  /** Every address that has ever had a listener. `isLocal` is true if other machines could never reach it. */
   readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
   private ephemeralCount = 0;
 
@@ -197,12 +203,15 @@ export class TcpSocket {
   /** The address of the peer. */
   readonly remote: TcpAddress;
   private readonly tcp: TcpNetwork;
-  /** Null if the socket exists only to refuse a connection. */
+  /** The owning process's sockets. Null if this socket exists only to refuse a connection. */
   private readonly sockets: TcpSockets | null;
   private readonly protocols: readonly string[] | null;
   private handler: TcpHandler | null = null;
   private peer: TcpSocket | null = null;
-  /** A closed socket still retransmits and resets. A dead one does nothing. */
+  /**
+   * A `closed` socket still retransmits its data and resets new data. A `dead` socket, whose machine lost
+   * power, does nothing.
+   */
   private state: 'open' | 'closed' | 'dead' = 'open';
   private isShutDown = false;
   private sentCount = 0;
@@ -248,7 +257,7 @@ export class TcpSocket {
       this.send('data', new Uint8Array(bytes.subarray(at, at + segmentBytesMax)));
   }
 
-  /** Calls back once, when the window is not overfull. */
+  /** Calls `callback` once, as soon as `windowBytes` is not negative. */
   whenWritable(callback: () => void): void {
     this.onWritable = callback;
     this.wakeWriter();
@@ -274,18 +283,18 @@ export class TcpSocket {
     if (this.state !== 'open') return;
     this.state = 'closed';
     if (this.peer === null) return;
-    // A peer that is blocked on the window would otherwise wait forever.
+    // Also reset if the peer is waiting for window space, because it would otherwise wait forever.
     if (how === 'reset' || this.peer.onWritable !== null) this.send('reset');
     else this.shutDown();
   }
 
-  /** Called by `TcpSockets.connect`. */
+  /** Sends the connection request. Only `TcpSockets.connect` calls this. */
   startHandshake(handler: TcpHandler): void {
     this.handler = handler;
     this.transmit(this.createSegment('connect', -1), 0);
   }
 
-  /** Called by `TcpSockets` when the machine crashes. */
+  /** Kills the socket when its machine loses power. The peer gets a reset after the keep-alive timeout. */
   losePower(): void {
     this.state = 'dead';
     this.tcp.host.after(keepAliveNs, () => this.transmit(this.createSegment('reset', -1, noBytes, -1), 0));
@@ -345,7 +354,7 @@ export class TcpSocket {
     });
   }
 
-  /** A segment of this socket has reached the remote machine. */
+  /** Called when a segment that this socket sent reaches the remote machine. */
   private arrive(segment: TcpSegment, event: number): void {
     if (segment.type !== 'connect') return this.peer?.receive(segment, event);
     const { tcp, local, remote } = this;

@@ -96,8 +96,9 @@ const initialCapacity = 256;
 const heapArity = 4;
 
 /**
- * Faults run before all other events with the same time, whether they come from a script or from a recorded
- * fault schedule.
+ * The first sequence number for fault events. It is far below those of ordinary events, so a fault runs
+ * before all other events with the same time, whether it comes from a script or from a recorded fault
+ * schedule.
  */
 const faultSequenceStart = -(2 ** 52);
 

@@ -112,8 +112,8 @@ export function recordApplyFailure(directory: string, index: number): void {
 }
 
 /**
- * Returns the indexes to skip. Rejects an entry that did not crash this member, so that a typo cannot make it
- * diverge from its peers.
+ * Returns the indexes of the log entries to skip, and records a new `--skip-entry`. Throws if that entry did
+ * not crash this member, so that a typo cannot make the member diverge from its peers.
  */
 function skippedEntriesOf({ skippedEntry: requested, dataDirectory }: ServeConfig): ReadonlySet<number> {
   const lines = unappliedLines(dataDirectory);
@@ -231,7 +231,10 @@ export function clusterIdOf(members: readonly bigint[]): bigint {
 /** Ids below this value map to themselves. */
 const keptBelow = 2 ** 52;
 const keptBelowBig = BigInt(keptBelow);
-/** A larger id drops this many low bits. Its top 52 bits are then added to `keptBelow`. */
+/**
+ * An id at or above `keptBelow` is mapped by dropping this many low bits and adding the remaining 52 bits to
+ * `keptBelow`.
+ */
 const droppedBits = 12n;
 
 /**

@@ -72,7 +72,7 @@ export interface ServeConfig {
 const electionMsMax = 50_000;
 const electionIntervalsMin = 5;
 
-/** Throws ConfigError if the flags are invalid. */
+/** Converts the parsed flags to a `ServeConfig`. Throws ConfigError if they are invalid. */
 export function serveConfigOf(flags: FlagValues): ServeConfig {
   const name = flags.text('name');
   const heartbeatIntervalMs = flags.count('heartbeat-interval');
@@ -271,7 +271,7 @@ export type AuthTokenOptions =
       readonly ttlSeconds: number;
     };
 
-/** Throws ConfigError with etcd's message. */
+/** Parses the value of --auth-token. Throws ConfigError with etcd's message if it is invalid. */
 function parseAuthToken(value: string): AuthTokenOptions {
   const [kind = '', ...parts] = value.split(',');
   if (kind === 'simple' || kind === '') return { kind: 'simple' };

@@ -240,7 +240,9 @@ export class Credentials {
   }
 }
 
-/** Whether the call must fail on a member that has no leader (clientv3: WithRequireLeader). */
+/**
+ * Whether the client asked for the call to fail if the member has no leader (clientv3: WithRequireLeader).
+ */
 function requiresLeader({ headers }: Caller): boolean {
   return headers['hasleader'] === 'true';
 }
@@ -315,7 +317,7 @@ export async function healthAndReflectionMethods(
   return all;
 }
 
-/** grpc.reflection.v1 and v1alpha, which have the same messages. */
+/** Returns the reflection methods, for both grpc.reflection.v1 and v1alpha, which have the same messages. */
 async function reflectionMethods(folder: string, services: string[]): Promise<ServedMethod[]> {
   const { createReflection } = await import('./reflection.ts');
   const { method, respond } = createReflection(folder, protoFiles, services);

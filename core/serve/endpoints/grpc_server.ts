@@ -35,7 +35,10 @@ function encoder<T>(schema: MessageSchema<T>): (value: T) => Buffer {
   };
 }
 
-/** Without `responseSchema`, each response is encoded in one step. */
+/**
+ * A gRPC method definition. If it has a `responseSchema`, large responses are encoded in chunks. Otherwise
+ * each response is encoded in one step.
+ */
 export interface GrpcMethod<Request, Response> extends MethodDefinition<Request, Response> {
   readonly responseSchema?: MessageSchema<Response>;
 }

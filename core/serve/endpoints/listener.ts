@@ -105,7 +105,8 @@ function newHttpServer(handle: RequestListener): HttpServer {
 export function createConnectionLimiter(connections: number): (server: NetServer) => void {
   let left = connections;
   const take = (socket: Socket): void => {
-    // Destroy the socket only after the server's own listeners have seen it.
+    // The limit is reached. Destroy the socket on the next tick, after the server's other 'connection'
+    // listeners have run.
     if (left === 0) process.nextTick(() => socket.destroy());
     else {
       left--;
@@ -238,8 +239,9 @@ class Listener {
 }
 
 /**
- * More than any client sends before it acknowledges SETTINGS, including up to 64 KiB of its first request. At
- * this size the connection is handed over without further waiting.
+ * The most bytes that `awaitFirstRequest` buffers before it passes the connection on without waiting further.
+ * It exceeds what any client sends before acknowledging SETTINGS, which can include 64 KiB of its first
+ * request.
  */
 const heldBytesMax = 128 * 1024;
 

@@ -26,7 +26,7 @@ const headerField = message(1, responseHeader);
 
 export interface LockRequest {
   readonly name: ByteString;
-  /** If 0, the member grants a lease that is never renewed. */
+  /** The lease to attach the lock to. If 0, the member grants a new lease that is never renewed. */
   readonly lease: LeaseId;
 }
 
@@ -323,7 +323,10 @@ async function dequeue(
   return { header, wasThere: succeeded };
 }
 
-/** These methods need no permission of their own. The member authorizes each request that they make. */
+/**
+ * An RPC of the Lock or Election service. It requires no permission itself, because the member authorizes
+ * each key-value request that the RPC makes.
+ */
 type ServiceRpc<Request, Response> = Omit<Rpc<Request, Response>, 'needs'>;
 
 /** A Lock or Election method and its implementation. */
@@ -362,7 +365,7 @@ export const lockRpcs: readonly LockRpc[] = [
   unaryRpc('/v3electionpb.Election/Resign', '/v3/election/resign', resignRequest, resignResponse, resign),
 ];
 
-/** The only streaming method. */
+/** Election.Observe, the only streaming method of the two services. */
 export const observeRpc: ServiceRpc<LeaderRequest, LeaderResponse> = {
   grpcPath: '/v3electionpb.Election/Observe',
   httpPaths: ['/v3/election/observe'],
@@ -396,7 +399,7 @@ export function lockMethods(host: ServedMember, credentials: Credentials): reado
   ];
 }
 
-/** Rethrows anything other than a RequestFailure, since that is a bug in detcd. */
+/** Narrows a caught value to RequestFailure. Rethrows any other error, since that is a bug in detcd. */
 function asFailure(failure: unknown): RequestFailure {
   if (failure instanceof RequestFailure) return failure;
   throw failure;
@@ -416,7 +419,10 @@ export class LockGateway {
     return path === observePath || lockRpcs.some(({ httpPaths }) => httpPaths.includes(path));
   }
 
-  /** Throws JsonError or RequestFailure only before the response has started. */
+  /**
+   * Serves one Lock or Election request. It may throw JsonError or RequestFailure, but only before the
+   * response has started.
+   */
   async serve(
     path: string,
     body: string,
@@ -467,7 +473,10 @@ class SessionClient {
     return this.signal.aborted;
   }
 
-  /** Rejects with RequestFailure. */
+  /**
+   * Sends a request to the local member and returns the response body. Rejects with RequestFailure on an
+   * error response.
+   */
   async call<Kind extends RequestKind>(kind: Kind, body: RequestBodies[Kind]): Promise<ResponseBodies[Kind]> {
     const result = await this.host.request(requestOf(kind, body), this.token);
     if (result.kind === 'error') throw new RequestFailure(result);

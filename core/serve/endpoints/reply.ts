@@ -14,7 +14,8 @@ export interface HttpHandler {
 }
 
 /**
- * Fits the largest request in base64, with a margin. Larger bodies are rejected before they are fully read.
+ * The largest accepted HTTP request body. It fits the largest valid request in base64, with a margin. Larger
+ * bodies are rejected before they are fully read.
  */
 const bodyBytesMax = 4 * 1024 * 1024;
 
@@ -52,8 +53,8 @@ export class BodyReader {
   private heldBytes = 0;
 
   /**
-   * Reads one body and calls `done` once. Passes null if the sender disconnects or a size limit is exceeded.
-   * In the latter case it first calls `refuseLarge` to send the error response.
+   * Reads one request body and passes it to `done`. Passes null if the sender disconnects or a size limit is
+   * exceeded. If a limit is exceeded, it first calls `refuseLarge` to send the error response.
    */
   read(
     request: IncomingMessage,
@@ -127,7 +128,7 @@ export function sendMessage<T>(
   writer.end();
 }
 
-/** The incremental form of `streamLine`. */
+/** Encodes one response of a streaming RPC like `streamLine`, but in chunks. */
 export function* streamLineChunks<T>(schema: MessageSchema<T>, message: T): Generator<string> {
   yield '{"result":';
   yield* jsonChunks(schema, message);

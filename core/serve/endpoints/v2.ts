@@ -68,7 +68,10 @@ export class V2Handler implements HttpHandler {
 const keyMethods = ['HEAD', 'GET', 'PUT', 'POST', 'DELETE'] as const;
 /** A watch without an event ends after this time (etcd: defaultWatchTimeout). */
 const watchMsMax = 5 * 60 * 1000;
-/** Beyond this backlog, events stay in the watcher's own bounded queue, whose overflow ends the watch. */
+/**
+ * The most bytes of events waiting to be written to one watch connection. Further events stay in the
+ * watcher's bounded queue, and the watch ends if that queue overflows.
+ */
 const watchBacklogBytesMax = 8 * 1024 * 1024;
 const prefix = fromText(keysNamespace);
 
@@ -266,7 +269,10 @@ function v2Error(code: V2Code, reason: string): V2Error {
   return new V2Error(code, fromText(reason), 0);
 }
 
-/** Throws V2Error, checking in the same order as etcd. `path` is the decoded part after /v2/keys. */
+/**
+ * Parses a /v2/keys request. `path` is the decoded part after /v2/keys. Throws V2Error for the first invalid
+ * parameter, checking in the same order as etcd.
+ */
 function parseV2Request(
   method: string,
   path: ByteString,

@@ -26,7 +26,7 @@ import type { ByteString } from '../../base/bytes.ts';
 import { checkRight } from '../../server/apply_auth.ts';
 import type { MemberState } from '../../server/state.ts';
 
-/** Enough for both meta pages at any page size. */
+/** The number of bytes to read from the start of the file. It covers both meta pages at any page size. */
 const headBytes = 2 * 65_536;
 /** How often to check whether the commit has reached the file. */
 const pollMs = 5;
@@ -36,7 +36,8 @@ export interface BackupSource {
   /** The path of the database file. */
   readonly path: string;
   /**
-   * Runs `work` between two of the member's inputs. Rejects with RequestFailure if the member has stopped.
+   * Runs `work` on the backend while the member is not handling another event. Rejects with RequestFailure if
+   * the member has stopped.
    */
   turn<Result>(work: (backend: Backend) => Result): Promise<Result>;
 }
@@ -49,7 +50,10 @@ interface FileState {
 
 /** The file's state when the backup starts. A commit in flight is at most one transaction ahead of it. */
 interface BackupStart extends FileState {
-  /** Prevents reuse of the pages of this and all later states. */
+  /**
+   * An open read transaction. It keeps the backend from reusing the pages of this committed state and all
+   * later ones.
+   */
   readonly view: ReadView;
 }
 

@@ -33,7 +33,10 @@ export class DataLock {
     this.root = root;
   }
 
-  /** Throws ConfigError if the directory is locked or not writable. */
+  /**
+   * Locks the data directory. Throws ConfigError if another process holds the lock or the directory is not
+   * writable.
+   */
   static take(root: string): DataLock {
     const lock = new DataLock(root);
     try {
@@ -59,7 +62,10 @@ export class DataLock {
     if (found !== undefined && !isKnown) this.lockFile(dbPath, 'r+');
   }
 
-  /** Returns false if the `flock` program is unavailable. */
+  /**
+   * Opens and locks a file. Returns false if the `flock` program is unavailable. Throws if another process
+   * holds the lock.
+   */
   private lockFile(path: string, flags: string): boolean {
     const descriptor = openSync(join(this.root, path), flags, 0o600);
     this.descriptors.push(descriptor);
@@ -104,13 +110,19 @@ function ownProcess(): Holder {
   return { pid: process.pid, started: startOf(process.pid) ?? '' };
 }
 
-/** Compares start times as well, because pids are reused. */
+/**
+ * Whether the process that wrote the lock file is still running. Its start time must match too, because pids
+ * are reused.
+ */
 function isRunning({ pid, started }: Holder): boolean {
   const now = startOf(pid);
   return pid !== process.pid && now !== null && (started === '' || now === '' || now === started);
 }
 
-/** Returns null if the process does not exist. */
+/**
+ * Returns a process's start time, an empty string if the OS does not provide it, or null if the process does
+ * not exist.
+ */
 function startOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -61,7 +61,7 @@ export class DirectoryDisk implements Disk {
   private readonly onDisk: (token: Token, error: DiskErrorCode | null) => void;
   private readonly logQueue = new SyncQueue();
   private readonly otherQueue = new SyncQueue();
-  /** By path, least recently used first. */
+  /** The open files by path, least recently used first. */
   private readonly files = new Map<string, OpenFile>();
   /** Files that could not be opened for writing. */
   private readonly openErrors = new Map<string, DiskErrorCode>();
@@ -176,7 +176,10 @@ export class DirectoryDisk implements Disk {
     });
   }
 
-  /** The prefix also matches the WAL's temporary directory, which is used while the WAL is created. */
+  /**
+   * Returns the sync queue for a path. The `walDirectory` prefix also matches the temporary directory in
+   * which a new WAL is created.
+   */
   private queueOf(path: string): SyncQueue {
     return path.startsWith(walDirectory) ? this.logQueue : this.otherQueue;
   }
@@ -318,7 +321,10 @@ function directorySync(path: string, calls: SyncCalls): SyncTarget {
   };
 }
 
-/** A placeholder for a file that could not be opened. */
+/**
+ * A no-op sync target that stands in for a file that could not be opened, so that its error is still reported
+ * in queue order.
+ */
 const noFile: SyncTarget = { sync: (done) => void setImmediate(done, null) };
 
 type SyncDone = (error: DiskErrorCode | null) => void;
@@ -364,7 +370,8 @@ class SyncQueue {
     const count = other < 0 ? this.waiting.length : other;
     this.isSyncing = true;
     first.target.sync((error) => {
-      // Stay busy during the callbacks, so that the syncs they submit are queued.
+      // Keep `isSyncing` true during the callbacks, so that a sync that they submit waits in the queue
+      // instead of starting.
       for (const { done } of this.waiting.splice(0, count)) done(error);
       this.isSyncing = false;
       this.start();

@@ -47,7 +47,7 @@ import { clockOffsetNs, RealClock } from './ports.ts';
 
 /** The number of responses that a watch stream may have buffered in its connection. */
 export const watchWindowResponses = 32;
-/** A token that no peer call uses. */
+/** A placeholder token for transport events that are not the response to any peer call. */
 const noToken = -1;
 
 interface StartedSync {
@@ -70,7 +70,7 @@ interface MemberHostOptions {
   readonly metrics: RequestMetrics;
 }
 
-/** A connection's handle to one watch stream. */
+/** The handle through which a client connection controls one watch stream. */
 interface OpenedWatch {
   request(request: WatchRequest): void;
   /** Reports that the connection has room for `count` more responses. */
@@ -78,7 +78,7 @@ interface OpenedWatch {
   close(): void;
 }
 
-/** The parts of a member that the endpoints use. */
+/** The view of a running member that the gRPC and HTTP endpoints use. */
 export interface ServedMember extends Pick<
   MemberHost,
   | 'metrics'
@@ -159,8 +159,8 @@ export class MemberHost {
   }
 
   /**
-   * Queues one input and, after it runs, checks whether the member has failed or stopped. Does nothing once
-   * the host has ended.
+   * Queues one event for the member. After the member has handled it, checks whether the member has failed or
+   * stopped. Does nothing if the member is already down.
    */
   private put(input: () => void): void {
     this.inputs.put(() => {
@@ -208,7 +208,10 @@ export class MemberHost {
       );
   }
 
-  /** Snapshot chunks bypass the input queue and go straight to disk. */
+  /**
+   * Starts receiving a snapshot, or returns null to reject it. The database chunks go straight to disk,
+   * bypassing the input queue.
+   */
   private receiveSnapshot(message: SnapMessage): SnapshotReceipt | null {
     const invalidReason = this.member.invalidMessageReason(message);
     if (invalidReason !== null)
@@ -229,7 +232,10 @@ export class MemberHost {
     };
   }
 
-  /** Passes a transport event to the member as a peer response that belongs to no call. */
+  /**
+   * Notifies the member of a transport event, such as an unreachable peer. The event is delivered through
+   * `onPeerResponse` with a placeholder token.
+   */
   private report(reply: PeerResponse): void {
     this.put(() => this.member.onPeerResponse(noToken, reply));
   }
@@ -272,7 +278,10 @@ export class MemberHost {
 
   // --- requests
 
-  /** Always resolves, at the latest when the member's request timeout expires. */
+  /**
+   * Submits a client request and resolves with its response. It never rejects, and resolves at the latest
+   * when the member's request timeout expires.
+   */
   request(request: ClientRequest, token: ByteString | undefined): Promise<ClientResponse> {
     return new Promise((resolve) => this.call(request, token, resolve));
   }
@@ -356,7 +365,8 @@ export class MemberHost {
   }
 
   /**
-   * Runs `work` between two inputs. Rejects with RequestFailure if the member is not ready or has stopped.
+   * Runs `work` on the member's state, in turn with its other queued events. Rejects with RequestFailure if
+   * the member is not ready or has stopped.
    */
   private turn<Result>(work: (state: MemberState) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
@@ -434,7 +444,10 @@ export class MemberHost {
   }
 }
 
-/** The longest time to handle inputs before yielding to the event loop: a tenth of the default tick. */
+/**
+ * The longest time to work through queued inputs before yielding to the event loop. It is a tenth of the
+ * default Raft tick.
+ */
 const sliceMs = 10;
 
 /**
@@ -483,7 +496,8 @@ const responsesPerTurn = 4;
 const queuedResponseBytesMax = 4096;
 
 /**
- * Large responses are never queued, because only the endpoint knows whether there is memory for them
+ * Whether a response may wait in the `ResponseQueue`. Only small key-value responses may. A large one goes to
+ * its endpoint at once, because only the endpoint tracks the memory that unread responses hold
  * (`UnreadResponses`).
  */
 function mayWait(response: ClientResponse): boolean {
@@ -577,7 +591,7 @@ class MemberLog implements MemberObserver {
   }
 }
 
-/** Errors that leave a write's outcome unknown. etcd counts them as failed proposals. */
+/** The errors that etcd counts as failed proposals: timeouts and dropped proposals. */
 const failedProposalMessages: ReadonlySet<string> = new Set([
   errors.timeout.message,
   errors.timeoutLeaderFailure.message,

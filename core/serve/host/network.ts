@@ -27,16 +27,17 @@ export interface SnapshotReceipt {
 export interface PeerHandler {
   onMessage(message: Message): void;
   /**
-   * A snapshot message has arrived and its database follows. Returns null if the member cannot accept it now.
+   * Called when a snapshot message has arrived and its database is about to follow. Returns the sink for the
+   * database, or null if the member cannot accept it now.
    */
   receiveSnapshot(message: SnapMessage): SnapshotReceipt | null;
   onSnapshotSent(to: NodeId, delivered: boolean): void;
   onPeerCall(id: RequestId, from: NodeId, call: PeerCall): void;
-  /** `response` is null if the peer was unreachable or timed out. */
+  /** Called with the result of a `callPeer`. `response` is null if the peer was unreachable or timed out. */
   onPeerResponse(token: Token, response: PeerResponse | null): void;
-  /** The last message to `to` was lost. */
+  /** Called when a message to `to` could not be delivered. */
   onUnreachable(to: NodeId): void;
-  /** This member has been removed from the cluster, according to a peer or its own log. */
+  /** Called when this member learns that it has been removed from the cluster. */
   onRemoved(): void;
   /** Returns the applied membership, for reading only. Null during recovery or after recovery failed. */
   membership(): Membership | null;
@@ -46,16 +47,16 @@ export interface PeerHandler {
 export interface PeerTransport {
   /** Starts listening and dialing. Rejects on configuration errors, such as an address in use. */
   start(handler: PeerHandler): Promise<void>;
-  /** The message may be lost. */
+  /** Sends a Raft message. It may be lost. */
   send(to: NodeId, message: Message): void;
-  /** Always results in a call to `onSnapshotSent`. */
+  /** Sends a snapshot message with its database. The outcome is always reported through `onSnapshotSent`. */
   sendSnapshot(to: NodeId, message: Message, database: Uint8Array): void;
-  /** Always results in a call to `onPeerResponse`. */
+  /** Sends an RPC to a peer. The response or failure is always reported through `onPeerResponse`. */
   callPeer(to: NodeId, call: PeerCall, token: Token): void;
   respondToPeer(call: RequestId, response: PeerResponse): void;
   /** Called when the membership changes. */
   onMembers?(): void;
-  /** See `EtcdNetwork.programOf`. */
+  /** Returns whether a peer runs detcd or a real etcd, if that is known. */
   programOf?(member: NodeId): MemberProgram;
   /** Stops the transport. The handler is not called afterwards. */
   stop(): Promise<void>;

@@ -9,13 +9,13 @@ import { nsPerMs } from '../../limits.ts';
 import type { Clock, Log, LogLevel, Random, Token } from '../../ports.ts';
 import type { LogFormat } from '../config/serve_config.ts';
 
-/** Node treats longer delays as 1 ms. */
+/** The longest delay that `setTimeout` supports. Node treats longer delays as 1 ms. */
 const delayMsMax = 2 ** 31 - 1;
 
 /**
- * The monotonic clock starts at the wall time modulo this value (26 days). Proposal and lease ids derive from
- * the clock, so they differ after a restart. At least 78 days remain before the count loses nanosecond
- * precision.
+ * The monotonic clock starts at the wall time modulo this value (26 days) instead of at 0. Proposal and lease
+ * ids derive from the clock, so this makes them differ after a restart. The process can then run for at least
+ * 78 days before the time in nanoseconds exceeds 2^53.
  */
 const originNs = 2n ** 51n;
 

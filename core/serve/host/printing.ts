@@ -13,7 +13,10 @@
  */
 import { type ByteString, printable, toBytes, toText } from '../../base/bytes.ts';
 
-/** Uses Web Crypto because the viewer's worker runs parts of the CLI in a browser. */
+/**
+ * A random tag that marks detcd's own colour codes. It comes from Web Crypto, not node:crypto, because the
+ * viewer runs parts of the CLI in a browser.
+ */
 const nonce = crypto.getRandomValues(new Uint32Array(2)).join('');
 const tokenPattern = new RegExp(`(\\r?\\n|\\t)|\\u001b${nonce}\\[(\\d+m)|[^\\n\\r\\t\\u001b]+|.`, 'gsu');
 const plain = /^[\t\n -~]*$/;

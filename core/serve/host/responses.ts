@@ -18,7 +18,10 @@ import {
 import { responseSizeBytes, isKvResponse } from '../../server/apply_kv.ts';
 import { bindToConnection } from '../security/fault_isolation.ts';
 
-/** Bytes or UTF-8 text to send. A number reports work, in bytes, that produced no output. */
+/**
+ * A piece of an encoded response: bytes or UTF-8 text. A number instead reports that this many bytes were
+ * processed without producing output, as when measuring a message.
+ */
 export type Chunk = Uint8Array | string | number;
 
 /** Whether a message is cheap enough to encode at once, bypassing the scheduler. */
@@ -31,13 +34,19 @@ type EncodeStep = (bytesMax: number) => void;
 
 /** Shares the event loop between connections, round-robin. */
 export class ResponseScheduler {
-  /** Steps by connection. The first connection is served next. No list is empty. */
+  /**
+   * The pending encoding steps of each connection, in the order in which the connections will be served. No
+   * list is empty.
+   */
   private readonly waiting = new Map<object, EncodeStep[]>();
-  /** Work since the scheduler last yielded. It may span several turns, which saves a timer per turn. */
+  /**
+   * The bytes encoded since the scheduler last yielded to the event loop. The count is not reset on every
+   * event loop turn, because that would need a timer per turn.
+   */
   private spentBytes = 0;
   private isScheduled = false;
 
-  /** Runs `step` now if the budget allows, or else in a later turn. */
+  /** Runs `step` now if the byte budget allows, or else in a later event loop turn. */
   run(connection: object, step: EncodeStep): void {
     if (!this.isScheduled && this.spentBytes < responseBytesPerTurn)
       return step(responseBytesPerTurn - this.spentBytes);
@@ -80,11 +89,14 @@ export class ResponseWriter {
   private readonly stream: Writable;
   private readonly queue: { readonly chunks: Iterator<Chunk>; readonly sent: (() => void) | undefined }[] =
     [];
-  /** A step is scheduled, or the stream has not yet accepted the last step's output. */
+  /** True while an encoding step is scheduled, or the stream has not yet accepted the last step's output. */
   private isBusy = false;
-  /** Doubles with each write, so that little is buffered for a client that never reads. */
+  /**
+   * The most bytes to encode in the next step. It starts small and doubles with each write, so that little is
+   * buffered for a client that never reads.
+   */
   private stepBytes = responseChunkBytes;
-  /** An exception closes this writer's connection only. */
+  /** Encodes the next part of the queue. If it throws, only this writer's connection is closed. */
   private readonly step: EncodeStep = bindToConnection((bytesMax) => this.encode(bytesMax));
 
   constructor(scheduler: ResponseScheduler, connection: object, stream: Writable) {
@@ -162,7 +174,10 @@ function concatenate(chunks: readonly Chunk[]): Uint8Array | string {
   return Buffer.concat(data.map((chunk) => (typeof chunk === 'string' ? Buffer.from(chunk) : chunk)));
 }
 
-/** Responses up to this size are always admitted, so a client can still write while it reads a long list. */
+/**
+ * Responses up to this size are always sent and do not count toward the limits on unread responses. A client
+ * can therefore still make small requests while it reads a large range.
+ */
 const uncountedBytes = 64 * 1024;
 
 /** Bounds the memory held by large unary responses that their clients have not read yet. */
@@ -172,14 +187,18 @@ export class UnreadResponses {
   private readonly isMemoryLow: () => boolean;
 
   /**
-   * Responses often share their values with the store's cache, so their size overstates what they hold. A
-   * connection's first large response is therefore refused only if `isMemoryLow` (default: never).
+   * `isMemoryLow` reports whether the heap is running out (default: never). A connection with no other large
+   * unread response is refused one only if it returns true. The byte count alone overstates memory use,
+   * because responses often share their values with the store's cache.
    */
   constructor(isMemoryLow = (): boolean => false) {
     this.isMemoryLow = isMemoryLow;
   }
 
-  /** Returns false if there is no room. Otherwise counts the response until `whenSent` calls back. */
+  /**
+   * Reserves memory for a response, and returns false if that would exceed a limit. `whenSent` receives a
+   * function to call once the response is sent, which releases the reservation.
+   */
   admit(connection: object, response: SuccessResponse, whenSent: (release: () => void) => void): boolean {
     const bytes = isKvResponse(response) ? responseSizeBytes(response) : estimateBytes(response, Infinity);
     if (bytes <= uncountedBytes) return true;

@@ -37,7 +37,7 @@ function httpCallOf(call: PeerCall): HttpCall {
       return { method: 'POST', path: '/leases/internal', type: 'application/protobuf', body };
     }
     case 'member_promote':
-      // Unlike other paths, this one has the id in decimal.
+      // etcd expects the member id in decimal here, although other paths use hexadecimal.
       return { method: 'POST', path: `/members/promote/${call.ID}` };
     case 'version':
       return { method: 'GET', path: '/version' };
@@ -227,7 +227,10 @@ export function methodNotAllowed(response: ServerResponse, allowed: string): voi
   sendText(response, 405, 'Method Not Allowed\n');
 }
 
-/** etcd's LeaseKeepAliveRequest and LeaseInternalRequest, and their responses. */
+/**
+ * A lease request that is forwarded to the leader. It is encoded as etcd's LeaseKeepAliveRequest or
+ * LeaseInternalRequest.
+ */
 type LeaseCall = Extract<PeerCall, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
 type LeaseResponse = Extract<PeerResponse, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
 
@@ -242,7 +245,7 @@ function encodeLeaseCall(call: LeaseCall): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError. */
+/** Decodes the protobuf body. Throws ProtobufError on malformed input. */
 function decodeLeaseCall(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseCall {
   let ID = 0n;
   let keys = false;
@@ -283,7 +286,7 @@ function encodeLeaseResponse(ID: bigint, reply: LeaseResponse): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError. */
+/** Decodes the protobuf body. Throws ProtobufError on malformed input. */
 function decodeLeaseResponse(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseResponse {
   let ttl = 0;
   let grantedTtl = 0;

@@ -101,9 +101,9 @@ export interface PeerReply {
   readonly body: Buffer;
 }
 
-/** Responses are small, except for the list of a lease's keys. */
+/** The largest accepted response from a peer. Only the list of a lease's keys can be large. */
 const replyBytesMax = 64 * 1024 * 1024;
-/** etcd's pipelines have four connections to each member. */
+/** The number of connections to each peer for individual requests, as in etcd's pipeline. */
 const connectionsMax = 4;
 
 /** Sends requests to peer URLs, using TLS for https. */
@@ -130,7 +130,7 @@ export class PeerDialer {
     return isSecure ? httpsRequest({ ...this.tls, ...where }) : httpRequest(where);
   }
 
-  /** Resolves to null on any failure, including a timeout. */
+  /** Sends one HTTP request to a peer. Resolves to null on any failure, including a timeout. */
   request(url: string, { method, path, headers, body, timeoutMs }: PeerRequest): Promise<PeerReply | null> {
     const size = body === undefined ? {} : { 'Content-Length': String(Buffer.byteLength(body)) };
     return new Promise((resolve) => {
@@ -176,7 +176,7 @@ export function addressOf(url: string): Address {
   };
 }
 
-/** Resolves to null if the response is truncated or too large. */
+/** Reads a whole HTTP response. Resolves to null if it is truncated or too large. */
 export function readReply(response: IncomingMessage): Promise<PeerReply | null> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];

@@ -43,7 +43,10 @@ export async function joinedCluster(
   }
 }
 
-/** Matches etcd's peer dial timeout for an election timeout of one second. */
+/**
+ * How long to wait for a peer's response. It matches etcd's peer dial timeout for an election timeout of one
+ * second.
+ */
 const replyMsMax = 3000;
 
 interface RunningCluster {

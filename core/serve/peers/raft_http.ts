@@ -124,8 +124,9 @@ export class RaftHttp implements PeerTransport {
   }
 
   /**
-   * Drops the remotes that the membership now lists or has removed. Then caps the rest at the cluster size,
-   * keeping the most recently seen. A real leader sends constantly, so forged senders cannot keep it out.
+   * Prunes `remotes`, the senders that are not in the applied membership. Drops those that the membership now
+   * lists or has removed, then keeps only the most recently seen, up to the cluster size. A real leader sends
+   * constantly, so forged senders cannot displace it.
    */
   private forgetRemotes(membership: Membership): void {
     const { remotes } = this;
@@ -221,7 +222,7 @@ interface PeerTls {
   readonly client: ConnectionOptions | null;
 }
 
-/** Throws a ConfigError that names the invalid file. */
+/** Loads the TLS options for peer connections. Throws a ConfigError that names the file if one is invalid. */
 export async function peerTlsOf({ peerTls, listenPeerUrls, dataDirectory }: ServeConfig): Promise<PeerTls> {
   const server = await tlsOptions(peerTls, listenPeerUrls, dataDirectory, 'peer');
   return { server, client: dialOptions(peerTls, server) };
@@ -266,7 +267,7 @@ class PeerServer {
     this.tls = tls;
   }
 
-  /** If any bind fails, closes all listeners and throws ConfigError. */
+  /** Listens on all the URLs. If any bind fails, closes all listeners and throws ConfigError. */
   async listen(urls: readonly ListenUrl[]): Promise<void> {
     try {
       for (const url of urls) await this.listenTo(url);

@@ -24,7 +24,7 @@ import { ByteFeed, decodePeerMessage, messageBytesMax, readFramedMessage } from 
 
 interface RaftRequestParts {
   readonly identity: PeerIdentity;
-  /** Returns null before the transport starts and after it stops. */
+  /** Returns the member's callbacks, or null before the transport starts and after it stops. */
   readonly handler: () => PeerHandler | null;
   /** Called with the id and peer URLs from a request's headers. */
   readonly onSender: (id: bigint, peerUrls: readonly string[]) => void;
@@ -71,7 +71,10 @@ export class RaftRequests {
     return true;
   }
 
-  /** Records the sender's URLs. A newly added member needs them to reply. */
+  /**
+   * Records the sender's peer URLs. A newly added member does not know the other members yet, and needs these
+   * URLs to reply.
+   */
   private recordSender({ headers }: IncomingMessage): void {
     const from = senderOf(headers);
     const urls = headerText(headers, 'X-PeerURLs');
@@ -110,7 +113,10 @@ export class RaftRequests {
     });
   }
 
-  /** If the message is malformed, responds with 400 and returns undefined. */
+  /**
+   * Decodes a Raft message. Returns null for a type that peers must not send. If the message is malformed,
+   * responds with 400 and returns undefined.
+   */
   private decode(bytes: Uint8Array, response: ServerResponse): Message | null | undefined {
     try {
       return decodePeerMessage(bytes, this.parts.identity.ids);

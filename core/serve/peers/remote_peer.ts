@@ -53,7 +53,10 @@ interface PeerParts {
 export class RemotePeer {
   readonly id: NodeId;
   readonly urls: UrlPicker;
-  /** Whether the peer is etcd or detcd. Only the peer's own responses are trusted for this. */
+  /**
+   * Whether the peer is etcd or detcd. It is read from the peer's responses to this member's requests, never
+   * from incoming requests.
+   */
   program: MemberProgram = 'unknown';
   private readonly parts: PeerParts;
   private readonly hex: string;
@@ -197,7 +200,10 @@ export class RemotePeer {
  * times as often.
  */
 export const readTimeoutMs = 5000;
-/** etcd retries every 100 ms. */
+/**
+ * The initial delay before reconnecting a stream, as in etcd. It doubles after each failure, up to
+ * `retryMsMax`.
+ */
 const retryMsMin = 100;
 const retryMsMax = 1000;
 
@@ -338,7 +344,7 @@ class StreamWriter {
 
   private send(response: ServerResponse, parts: readonly Uint8Array[]): void {
     if (!this.corked) {
-      // Batch all messages from one input into a single write.
+      // Batch all messages that the member sends while handling one event into a single write.
       this.corked = true;
       response.cork();
       process.nextTick(() => {
@@ -354,7 +360,10 @@ class StreamWriter {
     });
   }
 
-  /** Must be called several times per read timeout. */
+  /**
+   * Sends a keep-alive frame, or closes the connection if writes have stalled. Call it several times per read
+   * timeout.
+   */
   heartbeat(): void {
     const { response } = this;
     if (response === null) return;

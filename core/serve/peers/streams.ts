@@ -18,7 +18,7 @@ import { emptySnapshot, type Entry } from '../../raft/entry.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
 import { decodeEntry, encodeEntry, encodeWith, readMessage, writeMessage } from '../../raft/wire.ts';
 
-/** The same limit as etcd's. */
+/** The largest accepted peer message, as in etcd. */
 export const messageBytesMax = 512 * 1024 * 1024;
 const Kind = { heartbeat: 0, entries: 1, message: 2 } as const;
 const heartbeatBytes = Uint8Array.of(Kind.heartbeat);
@@ -71,7 +71,10 @@ interface StreamEnds {
   readonly remote: NodeId;
 }
 
-/** Throws ProtobufError or RangeError on malformed input. */
+/**
+ * Parses the frames of a stream and passes each Raft message to `onMessage`. Throws ProtobufError or
+ * RangeError on malformed input.
+ */
 export function* readAppends(
   ids: NodeIdTable,
   { local: to, remote: from }: StreamEnds,
@@ -130,7 +133,10 @@ export class MessageEncoder implements StreamEncoder {
   }
 }
 
-/** Throws ProtobufError or RangeError on malformed input. */
+/**
+ * Parses the frames of a stream and passes each Raft message to `onMessage`. Throws ProtobufError or
+ * RangeError on malformed input.
+ */
 export function* readMessages(ids: NodeIdTable, onMessage: (message: Message) => void): FrameReader {
   for (;;) {
     const message = yield* readFramedMessage(ids);
@@ -176,7 +182,9 @@ export class ByteFeed {
     else this.wanted = value as number;
   }
 
-  /** Propagates errors from the reader. */
+  /**
+   * Adds a chunk and runs the reader as far as the buffered bytes allow. Errors from the reader propagate.
+   */
   push(chunk: Uint8Array): void {
     this.rest.push(plainBytes(chunk));
     this.held += chunk.length;
@@ -236,8 +244,8 @@ export function encodePeerMessage(message: Message, ids: NodeIdTable): Uint8Arra
 }
 
 /**
- * Returns null for a local-only message type. Entry and snapshot data are views of `bytes`. Throws
- * ProtobufError.
+ * Decodes a Raft message from a peer. Returns null for a type that is only valid within a member. Entry and
+ * snapshot data are views into `bytes`. Throws ProtobufError on malformed input.
  */
 export function decodePeerMessage(bytes: Uint8Array, ids: NodeIdTable): Message | null {
   if (!networkTypes.has(typeOf(bytes))) return null;

@@ -55,9 +55,10 @@ export class ConnectionFaultIsolator {
   guard(server: Server): void {
     server.prependListener('connection', (socket: Socket) => {
       const connection = { fail: (error: unknown) => this.onFailed(socket, error) };
-      // Covers the HTTP parsers that are about to be created for this socket.
+      // The HTTP parsers that Node is about to create for this socket inherit the connection's context from
+      // here.
       current.enterWith(connection);
-      // Covers the socket's own events, since the socket predates the context.
+      // The socket was created before the context, so its events must be run in the context explicitly.
       const emit = socket.emit.bind(socket) as (...event: readonly unknown[]) => boolean;
       socket.emit = (...event: readonly unknown[]): boolean =>
         current.run(connection, () => attempt(connection, () => emit(...event)) ?? true);

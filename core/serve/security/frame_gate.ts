@@ -49,7 +49,7 @@ function fits(type: number, flags: number, length: number): boolean {
     case FrameType.priorityUpdate:
       return length >= 4;
     default:
-      // Only servers send these.
+      // PUSH_PROMISE and ALTSVC are invalid from a client. Other frame types may have any length.
       return type !== FrameType.pushPromise && type !== FrameType.altSvc;
   }
 }

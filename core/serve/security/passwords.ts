@@ -65,7 +65,7 @@ export class Passwords implements PasswordHasher {
     return outcome === true;
   }
 
-  // --- Called by the host
+  // --- Called by `MemberHost` before it submits a request
 
   /**
    * Does the bcrypt work that the request needs and submits it. `submit` may be called later, or more than
@@ -94,7 +94,10 @@ export class Passwords implements PasswordHasher {
     this.threads.run(this.hashTask(password)).then(handOver, refusing(respond));
   }
 
-  /** Discards the hash, which a rejected request has not consumed. */
+  /**
+   * Removes a precomputed hash from the cache. It is still there if the member rejected the request before
+   * using it.
+   */
   private forgetHash(password: ByteString, hash: ByteString): void {
     const left = this.hashes.get(password)?.filter((one) => one !== hash) ?? [];
     if (left.length === 0) this.hashes.delete(password);
@@ -156,7 +159,7 @@ function newPasswordOf(request: ClientRequest): ByteString | null {
   return request.user_add.password ?? emptyByteString;
 }
 
-/** Password operations are rare, and more threads would starve other work. */
+/** The most bcrypt worker threads. Password operations are rare, and more threads would starve other work. */
 const threadsMax = 2;
 /**
  * The queue limit. At 100 ms per task on two threads, the last task finishes within the 7 s request timeout.
@@ -184,7 +187,10 @@ export class HashThreads {
   private isClosed = false;
   private isBroken = false;
 
-  /** Rejects with RequestFailure if the queue is full or the member is stopping. */
+  /**
+   * Runs a bcrypt task on a worker thread. Rejects with RequestFailure if the queue is full or the member is
+   * stopping.
+   */
   run(task: HashTask): Promise<HashResult> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) reject(new RequestFailure(errors.stopped));
@@ -215,7 +221,8 @@ export class HashThreads {
 
   private start(): Thread | null {
     if (this.threads.length >= this.size) return null;
-    // The thread outlives the connection that caused it to start.
+    // Start the thread in the member's error context, because it outlives the connection whose request needed
+    // it.
     const worker = asMember(() => startThread('hash'));
     const thread: Thread = { worker, current: null };
     this.threads.push(thread);

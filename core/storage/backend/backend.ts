@@ -17,9 +17,9 @@ import { type BackendSite, compactCopy, Database, type ReadTx, type WriteTx } fr
 import { type BucketReader, hashBuckets, type HashIgnore, lowerBound } from './tree.ts';
 import { sequentialFillPercent, type WriteBucket } from './write_bucket.ts';
 
-/** Called by the backend; see ConsistentIndex. */
+/** Callbacks that let `ConsistentIndex` save the applied Raft index in the same commit as the data. */
 export interface BackendHooks {
-  /** Called right after an apply takes the batch lock. */
+  /** Called right after the batch lock is taken to apply a log entry. */
   onLockForApply(): void;
   /** Called before every commit. The hook may add writes to the transaction. */
   onPreCommit(tx: BatchTx): void;
@@ -45,7 +45,7 @@ interface Batch {
   readonly tx: BatchTx;
   /** Uncommitted writes that readers must see. `read` first adds the latest ones from `tx.writes`. */
   readonly buffers: Map<ByteString, BucketBuffer>;
-  /** Tokens that wait for this batch to be durable. */
+  /** The tokens of callers that wait for this batch to become durable. Each is completed through `onDisk`. */
   readonly waiting: Token[];
 }
 
@@ -58,12 +58,12 @@ export class Backend {
   private readonly operationsMax: number;
   private readonly failpoint: Failpoint<BackendSite>;
   private readonly bugs: BugSwitches;
-  /** Two injected bugs in the read buffers. */
+  /** Whether the injected bugs 'deletes-hidden-from-readers' and 'emptied-buffer-returns' are enabled. */
   private readonly hidesDeletes: boolean;
   private readonly reusesBuffers: boolean;
   /**
-   * With either bug, every unlock fills the read buffers, as in etcd. Otherwise they are filled lazily on
-   * read.
+   * If true, every unlock copies the writes into the read buffers, as etcd does. The two injected bugs above
+   * need that. Normally the writes are copied only when a reader opens.
    */
   private readonly publishesEagerly: boolean;
   private batch: Batch;
@@ -250,7 +250,8 @@ export class Backend {
     if (!this.database.onDisk(token)) return false;
     if (!this.database.idle) return true;
     this.failpoint('afterCommit');
-    // The file has no unsynced data, so these syncs only serve to complete the callers' tokens.
+    // Notify the callers that waited for this commit. The file has no unsynced data left, so these syncs only
+    // serve to deliver their tokens to `onDisk`.
     for (const waiting of this.waitingForDurable) this.disk.sync(this.path, waiting);
     this.waitingForDurable = [];
     this.startPendingWork();
@@ -348,7 +349,7 @@ export class Backend {
 
 // --- the batch transaction
 
-/** A null value is a delete. */
+/** A put or delete in the current batch. A null value means a delete. */
 interface BatchedWrite {
   readonly bucket: ByteString;
   readonly key: ByteString;
@@ -376,7 +377,7 @@ export class BatchTx implements BackendReader {
     return bucket;
   }
 
-  /** Does nothing if the bucket exists. */
+  /** Creates a bucket, unless it already exists. */
   createBucket(name: ByteString): void {
     if (this.transaction.root.bucket(name) !== undefined) return;
     this.transaction.root.createBucket(name);
@@ -427,7 +428,7 @@ type Visitor = (key: ByteString, value: Uint8Array) => boolean;
 
 /** Read access to the backend's buckets. A missing bucket reads as empty. */
 export interface BackendReader {
-  /** Undefined if the key is missing. The bytes must not be changed. */
+  /** Returns the key's value, or undefined if the key is missing. The caller must not modify the bytes. */
   get(bucket: ByteString, key: ByteString): Uint8Array | undefined;
   /**
    * Visits keys in [low, high) in byte order. An undefined `high` means no upper bound. The visitor must not
@@ -503,7 +504,8 @@ export class ReadView implements BackendReader {
     }
     let at = lowerBound(buffer.keys, buffer.count, low);
     let stopped = false;
-    // etcd deduplicates only in a scan over all keys.
+    // Injected bug only: a revision can be visited twice in a bounded range, because etcd removes duplicates
+    // only in a scan over all keys.
     const allowsDuplicates = this.allowsDuplicates && bucket === Buckets.key && high !== undefined;
     // Visits the buffered pairs below `end`, skipping deleted keys.
     const visitBuffered = (end: ByteString | undefined): void => {
@@ -518,7 +520,8 @@ export class ReadView implements BackendReader {
       visitBucket(committed, low, high, (key, value) => {
         visitBuffered(key);
         if (stopped) return false;
-        // The buffered value is newer. The next `visitBuffered` call visits it.
+        // If the key is also in the buffer, skip the committed value. The next `visitBuffered` call visits
+        // the newer, buffered one.
         const isBuffered = at < buffer.count && buffer.keys[at] === key;
         if (isBuffered && !(allowsDuplicates && buffer.values[at] !== null)) return true;
         stopped = !visitor(key, value);
@@ -608,12 +611,13 @@ export interface AppliedPosition {
 const zeroPosition: AppliedPosition = { index: 0, term: 0 };
 
 /**
- * Keeps the applied index consistent with the data by saving both in the same transaction on every commit.
+ * Tracks the consistent index: the Raft index of the last entry whose effects the backend contains. Every
+ * commit saves it in the same transaction as the data.
  *
- * An entry's position is staged before the entry is applied, and promoted only when the apply takes the batch
- * lock. If it were promoted earlier, a commit could save the position without the data, and a restart would
- * skip the entry (etcd issue 13766). For the same reason an entry must take the lock only once, since any
- * unlock can trigger a commit.
+ * An entry's position (index and term) is first only staged. It becomes the position to save when the entry's
+ * apply takes the batch lock. If that happened earlier, a commit could save the position without the data,
+ * and a restart would skip the entry (etcd issue 13766). For the same reason an entry must take the lock only
+ * once, since any unlock can trigger a commit.
  */
 export class ConsistentIndex implements BackendHooks {
   private staged: AppliedPosition = zeroPosition;
@@ -645,8 +649,8 @@ export class ConsistentIndex implements BackendHooks {
   }
 
   /**
-   * Marks the staged entry as applied. This also promotes the position of an entry that wrote nothing and
-   * took no lock.
+   * Marks the staged entry as applied, so that the next commit saves its position. This covers entries that
+   * wrote nothing and so never took the batch lock.
    */
   settle(): void {
     this.promoted = this.staged;

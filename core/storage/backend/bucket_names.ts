@@ -4,7 +4,7 @@ import { fromText } from '../../base/bytes.ts';
 export const Buckets = {
   /** Revision -> mvccpb.KeyValue. */
   key: fromText('key'),
-  /** consistent_index, term, the revisions of compactions. */
+  /** Holds the consistent index, its term, and the revisions of the scheduled and finished compactions. */
   meta: fromText('meta'),
   lease: fromText('lease'),
   auth: fromText('auth'),

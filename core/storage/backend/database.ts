@@ -80,8 +80,9 @@ function metaPage(meta: Meta): BytesOnDemand {
 }
 
 /**
- * The sync being awaited. A commit syncs 'data' pages, then the 'meta' page. A new ('file') or existing
- * ('found') file is synced first, then its directory entry ('name').
+ * The sync that the database is waiting for. A commit syncs the 'data' pages and then the 'meta' page.
+ * Opening or replacing the database syncs the file ('file' if new, 'found' if it existed) and then its
+ * directory entry ('name').
  */
 type Stage = 'idle' | 'data' | 'meta' | 'file' | 'found' | 'name';
 
@@ -186,15 +187,15 @@ export class Database {
   }
 
   /**
-   * Writes the transaction's pages. Its state is the newest from now on, and durable when the database is
-   * idle again.
+   * Starts committing a transaction. Readers see its state immediately. It is durable once `idle` is true
+   * again.
    */
   commit(transaction: WriteTx): void {
     this.checkStart(transaction);
     const { state } = this;
     const { pageBytes } = state.meta;
-    // A crash falls back no further than the durable state. Pages freed up to that state are reusable unless
-    // a reader needs them.
+    // Reuse the pages that were freed by durable transactions, unless an open reader still needs them. Crash
+    // recovery cannot need them, because it never goes back before the last durable transaction.
     state.freelist.release(Math.min(this.durable, state.readers.oldest));
     const { txid } = transaction;
     const writer = new PageWriter(state, txid, this.bugs.has('page-freed-early'));
@@ -490,7 +491,10 @@ export class Freelist {
     spans.splice(from < start ? at - 1 : at, joined, { start: from, count: to - from });
   }
 
-  /** The lowest run of `count` adjacent free pages; null if there is none. */
+  /**
+   * Allocates the lowest run of `count` adjacent free pages and returns its first page number, or null if
+   * there is no such run.
+   */
   allocate(count: number): number | null {
     const index = this.spans.findIndex((span) => span.count >= count);
     const span = this.spans[index];
@@ -536,7 +540,7 @@ interface Span {
 }
 
 interface Freed extends Span {
-  /** The transaction whose state no longer needs them. */
+  /** The transaction that stopped using these pages. */
   readonly txid: number;
 }
 

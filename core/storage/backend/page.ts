@@ -146,14 +146,17 @@ export function newestMeta(bytes: Uint8Array): Meta {
   return best;
 }
 
-/** Returns null if the page header is not that of this meta slot, which indicates a misdirected write. */
+/**
+ * Returns `meta`, or null if its page header does not belong at this offset, which indicates a misdirected
+ * write.
+ */
 function wellPlaced(meta: Meta | null, start: number, bytes: Uint8Array): Meta | null {
   if (meta === null) return null;
   const { id, flags } = readPageHeader(bytes, start);
   return id === start / meta.pageBytes && flags === PageFlag.meta ? meta : null;
 }
 
-/** The offset basis 0xcbf29ce484222325 and the prime 2^40 + 0x1b3 in 32-bit halves. */
+/** The FNV-1a offset basis 0xcbf29ce484222325 and prime 2^40 + 0x1b3, split for 32-bit arithmetic. */
 const basisHigh = 0xcbf29ce4;
 const basisLow = 0x84222325;
 const primeLow = 0x1b3;
@@ -183,8 +186,8 @@ export const sealBytes = 8;
 const mark = 0x6c616573;
 
 /**
- * Writes the seal into the last `sealBytes` of a page, including its overflow. The bytes from `used` up to
- * the seal must be zero.
+ * Writes the page's seal (a marker and a checksum) into the last `sealBytes` of the page, including its
+ * overflow pages. The bytes from `used` up to the seal must be zero.
  */
 export function seal(bytes: Uint8Array, used: number): void {
   const at = bytes.length - sealBytes;

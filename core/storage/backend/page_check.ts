@@ -129,7 +129,10 @@ export function decodeFreelistPage(bytes: Uint8Array, pageId: number): number[] 
   return Array.from({ length: count }, (_, i) => readUint64(bytes, start + 8 * i));
 }
 
-/** A count that does not fit into the header's 16 bits is stored as the first element. */
+/**
+ * A header count of this value means that the real count did not fit into 16 bits and is stored as the first
+ * element.
+ */
 const countFollows = 0xffff;
 
 // --- one page
@@ -143,13 +146,14 @@ interface KeyBounds {
 export const noBounds: KeyBounds = { low: undefined, high: undefined };
 
 /**
- * Validates a branch or leaf page and its seal, if it has one. Throws BackendError.
+ * Validates a branch or leaf page, and its checksum (seal) if it has one. Throws BackendError.
  *
  * bbolt's layout is rigid: elements are packed in order and followed by zeros, and keys ascend within the
- * parent's bounds. This reveals most corruption. In an unsealed page, a changed byte in a key, a value or the
- * last element's sizes can go undetected.
+ * parent's bounds. This reveals most corruption. In a page without a checksum, a changed byte in a key, a
+ * value or the last element's sizes can go undetected.
  *
- * `pageId` is the expected id in the header. It is 0 for an inline bucket, which has no page number or seal.
+ * `pageId` is the expected id in the header. It is 0 for an inline bucket, which has no page number or
+ * checksum.
  */
 export function checkPage(bytes: Uint8Array, pageId: number, bounds: KeyBounds): PageView {
   const wrong = (expected: string, found: string) => new BackendError('corruptPage', pageId, expected, found);

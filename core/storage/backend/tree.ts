@@ -150,7 +150,10 @@ export class PageView implements NodeView {
 /** Read access to a bucket, in a read or write transaction. */
 export interface BucketReader {
   readonly sequence: number;
-  /** Undefined if the key is missing or names a bucket. The bytes must not be changed. */
+  /**
+   * Returns the key's value, or undefined if the key is missing or names a nested bucket. The caller must not
+   * modify the bytes.
+   */
   get(key: ByteString): Uint8Array | undefined;
   cursor(): Cursor;
   /** A bucket within this one. */
@@ -231,7 +234,7 @@ export class CommittedBucket implements BucketReader {
 export class Cursor {
   private readonly pages: PageSource;
   private readonly root: NodeView;
-  /** From the root to a leaf. */
+  /** The nodes from the root to the current leaf, with the position in each. */
   private path: CursorStep[] = [];
 
   constructor(root: NodeView, pages: PageSource) {
@@ -336,7 +339,10 @@ function lastIndex(node: NodeView): number {
 
 // --- bucket headers
 
-/** A bucket's value in its parent: root page u64, sequence u64; with root 0 an inline leaf page follows. */
+/**
+ * The size of a bucket header, which is the bucket's value in its parent: root page (u64) and sequence (u64).
+ * If the root page is 0, the bucket is inline and its only leaf follows the header.
+ */
 export const bucketHeaderBytes = 16;
 
 interface BucketHeader {
@@ -345,7 +351,10 @@ interface BucketHeader {
   readonly sequence: number;
 }
 
-/** Throws BackendError naming the page that holds the value. */
+/**
+ * Decodes a bucket's header. Throws BackendError if `value` is too short. `pageId` is used only in that
+ * error.
+ */
 export function decodeBucketHeader(value: Uint8Array, pageId: number): BucketHeader {
   if (value.length < bucketHeaderBytes) {
     throw new BackendError('corruptPage', pageId, 'a bucket header', `${value.length} bytes`);
@@ -563,7 +572,7 @@ export class TreeNode implements NodeView {
     return pageHeaderBytes + this.count * elementBytes + this.dataBytes;
   }
 
-  /** A branch's smallest key is its first child's, which may have changed. */
+  /** The node's smallest key, which its parent branch stores as the key for this child. */
   get firstKey(): ByteString {
     return assertDefined(this.keys[0], 'the first key of a node');
   }

@@ -108,7 +108,7 @@ export class WriteBucket implements BucketReader {
     return new Cursor(this.root, this.pages);
   }
 
-  /** Neither the key nor the value may be changed afterwards. */
+  /** Inserts or replaces a key. The value is not copied, so the caller must not modify it afterwards. */
   put(key: ByteString, value: Uint8Array): void {
     assert(key.length > 0, 'a key must not be empty');
     const leaf = this.writableLeaf(key);
@@ -118,7 +118,7 @@ export class WriteBucket implements BucketReader {
     leaf.put(key, value, false);
   }
 
-  /** Returns whether the key was there. */
+  /** Deletes a key. Returns whether it existed. */
   delete(key: ByteString): boolean {
     const found = find(this.root, this.pages, key);
     if (found === undefined) return false;
@@ -222,12 +222,15 @@ function rebalanceChildren(node: TreeNode, context: RebalanceContext): void {
     const child = node.nodes[index];
     const settled =
       child === null || child === undefined || !child.shrunk || !isTooSmall(child, context.pages.pageBytes);
-    // A merge moves the elements after it one to the left.
+    // After a merge the later children move one position to the left, so the index must not advance.
     if (settled || !mergeAt(node, index, context)) index++;
   }
 }
 
-/** bbolt's rule: at most a quarter of a page, or no more than the minimum number of keys. */
+/**
+ * Whether a node should be merged with a sibling. By bbolt's rule, that is when it fills at most a quarter of
+ * a page or has no more than the minimum number of keys.
+ */
 function isTooSmall(node: TreeNode, pageBytes: number): boolean {
   return node.count <= (node.leaf ? leafKeysMin : branchKeysMin) || node.size() <= Math.floor(pageBytes / 4);
 }
@@ -309,7 +312,7 @@ function spillChildren(node: TreeNode, fillPercent: number, context: SpillContex
 interface NodePart {
   readonly start: number;
   readonly end: number;
-  /** Their size including a page header. */
+  /** The size of these elements, including a page header. */
   readonly bytes: number;
 }
 

@@ -31,11 +31,14 @@ export class SnapDbs {
   private readonly disk: Disk;
   private readonly directory: string;
   private readonly publisher: Publisher;
-  /** Pin counts by snapshot index. A leader may send the same snapshot several times. */
+  /**
+   * For each snapshot index, how many times its file is pinned against deletion (see `pin`). A leader may
+   * send the same snapshot several times.
+   */
   private readonly pins = new Map<number, number>();
   private nextTransfer = 1;
 
-  /** The directory must exist. */
+  /** `directory` holds the snapshot files and must already exist. */
   constructor(disk: Disk, directory: string, publisher: Publisher) {
     this.disk = disk;
     this.directory = directory;
@@ -88,7 +91,10 @@ export class SnapDbs {
     return path;
   }
 
-  /** Protects a backend that is about to be opened from `release` by a newer snapshot (etcd issue 18055). */
+  /**
+   * Protects a received backend file from deletion until it has been opened. Otherwise a newer snapshot could
+   * delete it through `release` first (etcd issue 18055).
+   */
   pin(index: number): void {
     this.pins.set(index, (this.pins.get(index) ?? 0) + 1);
   }
@@ -114,8 +120,9 @@ export class SnapDbs {
   }
 
   /**
-   * Startup cleanup: removes temporary files and all received backends except that of the boot snapshot
-   * `index` (0 for none). Call it before receiving anything. Returns the number of files removed.
+   * Cleans up at startup. Removes temporary files, and all received backends except the one for the snapshot
+   * that the member starts from (`index`, or 0 for none). Call it before receiving anything. Returns the
+   * number of files removed.
    */
   removeOrphans(index: number): number {
     let removed = this.removeWhere((found) => found !== index);

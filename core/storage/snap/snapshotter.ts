@@ -36,7 +36,7 @@ export class Snapshotter {
   /** The index of the newest snapshot with a durable WAL record. */
   private releasedIndex = 0;
 
-  /** The directory must exist. */
+  /** `directory` holds the snapshot files and must already exist. */
   constructor(disk: Disk, directory: string, publisher: Publisher, ids: NodeIdTable) {
     this.disk = disk;
     this.directory = directory;
@@ -138,7 +138,7 @@ export const tempSuffix = '.tmp';
 export class Publisher {
   private readonly disk: Disk;
   private readonly stepToken: Token;
-  /** The queue. Its first file is being synced. */
+  /** The files waiting to be published, in order. The first one is being synced. */
   private readonly waiting: Publication[] = [];
 
   /**
@@ -177,7 +177,8 @@ export class Publisher {
 // --- file format
 
 /**
- * A `.snap` file's bytes: {1: CRC-32C of data, 2: data}, data a raftpb.Snapshot, in which ids have 64 bits.
+ * Encodes a `.snap` file. It is a protobuf message whose field 2 is the raftpb.Snapshot, with 64-bit node
+ * ids, and whose field 1 is the CRC-32C of field 2.
  */
 export function encodeSnapFile(snapshot: Snapshot, ids: NodeIdTable): Uint8Array {
   const inner = new ProtobufWriter();
@@ -193,8 +194,8 @@ function framed(data: Uint8Array): Uint8Array {
 }
 
 /**
- * Decodes a `.snap` file. `path` is only for error messages. The framing has no checksum, so only its
- * canonical encoding is accepted.
+ * Decodes a `.snap` file. `path` is used only in error messages. The checksum does not cover the outer
+ * protobuf message, so that message must be in its canonical encoding. Throws SnapError.
  */
 export function decodeSnapFile(bytes: Uint8Array, path: string, ids: NodeIdTable): Snapshot {
   if (bytes.length === 0) throw new SnapError('empty', path, 'a snapshot', 'no bytes');
@@ -208,7 +209,7 @@ export function decodeSnapFile(bytes: Uint8Array, path: string, ids: NodeIdTable
       throw new SnapError('badFile', path, 'a checksum and data', 'non-canonical framing');
     }
     const snapshot = readSnapshot(new ProtobufReader(data), ids);
-    // A copy: a view would keep the whole file in memory.
+    // Copy the data, because a view would keep the whole file in memory.
     return { ...snapshot, data: snapshot.data.slice() };
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
@@ -239,7 +240,10 @@ interface SnapName {
 const snapPattern = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const dbPattern = /^([0-9a-f]{16})\.snap\.db$/;
 
-/** `%016x-%016x.snap`, term first: names sort as snapshots do. */
+/**
+ * Formats a snapshot file's name as `<term>-<index>.snap`, both in 16 hex digits. Sorting the names orders
+ * the snapshots from oldest to newest.
+ */
 export function formatSnapName({ term, index }: SnapName): string {
   return `${hexDigits(term, 16)}-${hexDigits(index, 16)}.snap`;
 }
@@ -253,7 +257,7 @@ export function parseSnapName(name: string): SnapName | null {
   return Number.isSafeInteger(term) && Number.isSafeInteger(index) ? { term, index } : null;
 }
 
-/** `%016x.snap.db`: the backend that came with the snapshot of this index. */
+/** Formats the name of the backend file received with a snapshot: `<index>.snap.db`, in 16 hex digits. */
 export function formatSnapDbName(index: number): string {
   return `${hexDigits(index, 16)}.snap.db`;
 }

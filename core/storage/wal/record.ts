@@ -34,7 +34,7 @@ export interface SegmentName {
 
 const pattern = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
 
-/** `%016x-%016x.wal` */
+/** Formats a segment's file name: `<sequence>-<firstIndex>.wal`, both in 16 hex digits. */
 export function formatSegmentName({ sequence, firstIndex }: SegmentName): string {
   return `${hexDigits(sequence, 16)}-${hexDigits(firstIndex, 16)}.wal`;
 }
@@ -190,7 +190,7 @@ export function parseRecord(bytes: Uint8Array, start: number, limit: number): Re
   return { type: type as RecordType, crc, hasData: true, dataStart, dataEnd: dataStart + length };
 }
 
-/** A shortest-form varint below 2^35, or -1. */
+/** Reads a varint of up to five bytes. Returns -1 if it is longer, truncated or not in its shortest form. */
 function readVarint(bytes: Uint8Array, at: number, limit: number): number {
   let value = 0;
   let scale = 1;
@@ -256,7 +256,8 @@ export class SegmentReader {
       return this.stop('badRecord', `a record of ${length} bytes`, hex(bytes, start));
     }
     const { type, dataStart, dataEnd } = record;
-    // A crc record reseeds the chain. `Replay` checks that it is valid at this position.
+    // A crc record carries the checksum from which the chain continues. `Replay` checks that such a record is
+    // allowed at this position.
     const crc = type === RecordType.crc ? record.crc : crc32c(this.crc, bytes, dataStart, dataEnd);
     if (crc !== record.crc) return this.stop('crcMismatch', formatCrc(crc), formatCrc(record.crc));
     this.crc = crc;
@@ -297,7 +298,7 @@ export function writeWalEntry(writer: ProtobufWriter, entry: Entry): void {
   if (entry.type !== EntryType.normal && entry.data.length === 0) writer.bytes(4, emptyBytes);
 }
 
-/** raftpb.HardState with a vote of 64 bits. */
+/** Encodes and decodes raftpb.HardState, mapping the vote to and from its 64-bit member id. */
 export interface HardStateCodec {
   readonly read: (reader: ProtobufReader) => HardState;
   readonly write: (writer: ProtobufWriter, state: HardState) => void;
@@ -336,7 +337,10 @@ export function writeSnapshotMark(writer: ProtobufWriter, mark: SnapshotMark): v
   writer.varint(2, mark.term);
 }
 
-/** etcd 3.5 and later add the members' configuration in a further field, which is skipped. */
+/**
+ * Decodes a snapshot record. etcd 3.5 and later add the cluster configuration in an extra field, which is
+ * skipped.
+ */
 export function readSnapshotMark(reader: ProtobufReader): SnapshotMark {
   let index = 0;
   let term = 0;
@@ -380,7 +384,8 @@ export type WalErrorKind =
   /** A record's data does not match the CRC chain. */
   | 'crcMismatch'
   /**
-   * A record is truncated or lacks a sector where a crash cannot explain it, such as before the last file.
+   * A record is truncated or has a zeroed sector in a place where a crash cannot explain it, such as in any
+   * file but the last.
    */
   | 'torn'
   /** A frame has an invalid length field. */

@@ -20,7 +20,8 @@ import { Wal, type WalOptions, type WalTail } from './wal.ts';
 
 export interface RecoveredWal {
   /**
-   * Ready for appends. Do not send a response that depends on recovered state until a `sync` has completed.
+   * The WAL, ready for appends. The recovered state may not be durable yet, so do not send a response that
+   * depends on it until a `sync` has completed.
    */
   readonly wal: Wal;
   readonly metadata: Uint8Array;

@@ -42,7 +42,7 @@ export interface ReadLog {
 /** The state of the last file, used to repair it before appending. */
 interface LastSegment {
   readonly path: string;
-  /** The file's contents, including any restored bits. */
+  /** The file's contents, including any repairs that `restore` made. */
   readonly bytes: Uint8Array;
   readonly end: number;
   readonly crc: number;
@@ -121,8 +121,8 @@ function readSegment(
 }
 
 /**
- * Restores a lost length field or bit if the CRC proves its value, so that reading can continue. Returns
- * whether it did.
+ * Repairs a zeroed length field or a single lost bit in memory if the record's CRC proves the original value,
+ * so that reading can continue. Returns whether it repaired anything.
  */
 function restore(reader: SegmentReader): boolean {
   const { bytes, offset } = reader;
@@ -151,7 +151,10 @@ export class Replay {
   private lastTerm = 0;
   /** The snapshot to start from. Null if the caller does not need entries. */
   private readonly base: SnapshotMark | null;
-  /** Whether the record of `base` was seen. A new WAL starts with a record for index 0 (etcd: wal.Create). */
+  /**
+   * Whether the WAL record of the `base` snapshot was seen. A new WAL starts with such a record for index 0
+   * (etcd: wal.Create).
+   */
   private baseFound: boolean;
   /** Term of the entry at the base's index, 0 if none was read. */
   private termAtBase = 0;
@@ -170,8 +173,8 @@ export class Replay {
   }
 
   /**
-   * Call before the first segment, with the index from its name: one more than the last index when it was
-   * created.
+   * Starts the replay. `firstIndex` comes from the first segment's file name, and is one more than the log's
+   * last index when that segment was created.
    */
   startLog(firstIndex: number): void {
     this.lastIndex = Math.max(0, firstIndex - 1);
@@ -206,7 +209,10 @@ export class Replay {
     if (commit > end) throw this.error('gap', `entries up to commit ${commit}`, `entries up to ${end}`);
   }
 
-  /** `crcBefore` is the checksum of the chain before this record; null for the first record of the log. */
+  /**
+   * Validates and applies the record that `reader` has just read. `crcBefore` is the checksum of the chain
+   * before this record, or null for the first record of the log.
+   */
   take(reader: SegmentReader, crcBefore: number | null): void {
     this.offset = reader.frameStart;
     const position = this.recordsInSegment++;
@@ -240,7 +246,10 @@ export class Replay {
     this.metadata = reader.data.slice();
   }
 
-  /** An entry replaces the one at its index and all later ones, which came from a deposed leader. */
+  /**
+   * Applies an entry record. It replaces any entry at the same index and all later entries, which came from a
+   * deposed leader.
+   */
   private takeEntry(data: Uint8Array): void {
     const entry = decodedExactly(readEntry, writeWalEntry, data);
     if (entry === null) throw this.error('badRecord', 'an entry', `${data.length} other bytes`);

@@ -23,8 +23,9 @@ import { frameLength, lengthFieldBytes, parseRecord, type SegmentReader } from '
 export function isTornTail(reader: SegmentReader): boolean {
   const { bytes, offset, damage } = reader;
   if (damage === null) {
-    // Either the rest of the sector is zero (a lost sector), or at least a minimal frame is zero (a failed
-    // write followed by a successful one). A single bit flip can cause neither.
+    // The length field is zero but later bytes are not. This is a torn write if the rest of the sector is
+    // zero (a lost sector), or if at least the size of the smallest frame is zero (a failed write followed by
+    // a successful one). A single bit flip can cause neither.
     return isZero(bytes, offset, sectorEnd(offset)) || isZero(bytes, offset, offset + frameBytesMin);
   }
   if (bytes.length - offset < lengthFieldBytes) return true;
@@ -44,7 +45,7 @@ export function isZero(bytes: Uint8Array, from: number, to: number): boolean {
   return true;
 }
 
-/** A length field and the shortest record, padded. */
+/** The size of the smallest frame: a length field and the shortest record, padded. */
 const frameBytesMin = 2 * lengthFieldBytes;
 
 function sectorEnd(offset: number): number {
@@ -141,7 +142,10 @@ function flippedBit(reader: SegmentReader, start: number): Bit | null {
 const steps = new Uint32Array(256);
 const one = new Uint8Array(1);
 
-/** One byte through the checksum's shift register, without its inversions. */
+/**
+ * Returns the CRC-32C table entry for a byte: the byte's effect on the checksum without the initial and final
+ * inversions.
+ */
 function rawStep(byte: number): number {
   if (steps[1] === 0) {
     const ofZero = crc32c(0, one);

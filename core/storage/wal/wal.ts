@@ -49,7 +49,7 @@ export interface WalOptions {
 /** The append position and state of a new or recovered WAL. */
 export interface WalTail {
   readonly segments: readonly SegmentName[];
-  /** Position of the first segment that is still needed; 0 if left out. */
+  /** The position in `segments` of the first segment that is still needed. Default: 0. */
   readonly keptFrom?: number;
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
@@ -192,7 +192,10 @@ export class Wal {
     this.flush();
   }
 
-  /** The token completes when everything saved so far is durable, in the order of submission. */
+  /**
+   * Syncs the WAL. `onDisk` receives the token once everything saved so far is durable. Syncs complete in the
+   * order in which they were requested.
+   */
   sync(token: Token): void {
     if (this.ready) this.disk.sync(this.tailPath, token);
     else this.waitingSyncs.push(token);

@@ -49,7 +49,10 @@ export const authErrors = {
   roleEmpty: refused('INVALID_ARGUMENT', 'role name is empty'),
   roleNotGranted: refused('FAILED_PRECONDITION', 'role is not granted to the user'),
   permissionNotGranted: refused('FAILED_PRECONDITION', 'permission is not granted to the role'),
-  /** Added in etcd 3.5. Applying such a request crashes every 3.4 member. */
+  /**
+   * A request to grant a permission contains none. etcd 3.5 added this error, because applying such a request
+   * crashes every 3.4 member.
+   */
   permissionNotGiven: refused('INVALID_ARGUMENT', 'permission not given'),
   invalidAuthManagement: refused('INVALID_ARGUMENT', 'invalid auth management'),
 

@@ -14,7 +14,7 @@ import {
   type User,
 } from './records.ts';
 
-/** A change, a no-op or an error. */
+/** The outcome of a user or role operation: a change to apply, no change, or an error. */
 export type Decision =
   | { readonly kind: 'change'; readonly change: AuthChange }
   | { readonly kind: 'unchanged' }
@@ -34,7 +34,10 @@ function refuse(error: AuthErrorName): Decision {
 
 export interface UserAdd {
   readonly name: ByteString;
-  /** Computed by the PasswordHasher before the request is proposed, because the salt is random. */
+  /**
+   * The password hash. It is computed once, before the request is proposed, because its random salt would
+   * otherwise differ between members.
+   */
   readonly hashedPassword: ByteString;
   /** If true, the user has no password and `hashedPassword` is ignored. */
   readonly no_password: boolean;
@@ -61,7 +64,7 @@ export function addUser(state: AuthState, request: UserAdd): Decision {
 }
 
 export function deleteUser(state: AuthState, name: ByteString): Decision {
-  // Managing auth requires the root user.
+  // The root user cannot be deleted while auth is enabled, because it is needed to manage auth.
   if (state.enabled && name === rootName) return refuse('invalidAuthManagement');
   if (state.users.get(name) === undefined) return refuse('userNotFound');
   return changeTo({ users: [[name, null]], signsOut: name });

@@ -27,7 +27,10 @@ export class PermissionCache {
   private state: AuthState | null = null;
   private readonly accesses = new Map<ByteString, Access>();
 
-  /** Must be called after every change and after loading a state (etcd issue 14571). */
+  /**
+   * Clears the cache and switches to `state`. Call it after every change and after loading a state, or stale
+   * permissions stay in effect (etcd issue 14571).
+   */
   reset(state: AuthState): void {
     this.state = state;
     this.accesses.clear();
@@ -99,8 +102,8 @@ export function requestedInterval(key: ByteString, rangeEnd: ByteString | undefi
 }
 
 /**
- * False for an empty key or an empty range. Checked before proposing; committed entries are applied
- * regardless.
+ * Whether a permission is valid: it needs a key, and its range must not be empty. This is checked only before
+ * a grant is proposed. A committed grant is applied even if it is invalid.
  */
 export function isValidPermission({ key, range_end }: Permission): boolean {
   return key.length > 0 && !isEmptyInterval(requestedInterval(key, range_end));
@@ -110,9 +113,9 @@ export function accessOf(user: User, roleOf: (name: ByteString) => Role | undefi
   const read: Interval[] = [];
   const write: Interval[] = [];
   for (const name of user.roles) {
-    // Only the root role can be missing. Other roles are revoked from their users on deletion.
+    // Only the root role can lack a record, because deleting any other role also revokes it from its users.
     for (const permission of roleOf(name)?.keyPermission ?? []) {
-      // An etcd version without this validation may have stored invalid permissions.
+      // Skip invalid permissions, which an older etcd version may have stored.
       if (!isValidPermission(permission)) continue;
       const interval = requestedInterval(permission.key, permission.range_end);
       const { permType } = permission;
@@ -167,7 +170,7 @@ export class IntervalUnion {
     return part !== undefined && endsBefore(low, part.high) && !endsBefore(part.high, high);
   }
 
-  /** The last part that starts at or before the key. */
+  /** Returns the last stored interval that starts at or before the key. */
   private partFrom(key: ByteString): Interval | undefined {
     let from = 0;
     let to = this.parts.length;

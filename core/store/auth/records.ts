@@ -14,7 +14,7 @@ import { SortedMap } from '../../base/sorted_map.ts';
 import type { BatchTx, BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
-/** In the order of their wire enum values. */
+/** The permission types, in the order of their protobuf enum values. */
 export const permissionTypes = ['READ', 'WRITE', 'READWRITE'] as const;
 /** An unknown enum value is preserved as a number and grants nothing. */
 export type PermissionType = (typeof permissionTypes)[number] | number;
@@ -38,7 +38,7 @@ export interface User {
   readonly name: ByteString;
   /** The hash from the PasswordHasher, or empty if the user has no password. */
   readonly password: ByteString;
-  /** Sorted, without duplicates. */
+  /** The names of the user's roles, sorted and without duplicates. */
   readonly roles: readonly ByteString[];
   /** Null in records written by etcd before 3.4. */
   readonly options: { readonly no_password: boolean } | null;
@@ -61,14 +61,15 @@ export function encodeUser(user: User): Uint8Array {
   writer.byteStringNonEmpty(1, user.name);
   writer.byteStringNonEmpty(2, user.password);
   for (const role of user.roles) writer.byteString(3, role);
-  // Written even if all its fields are zero.
+  // Write the options message even if all its fields are zero, because only records from before etcd 3.4 lack
+  // it.
   if (user.options !== null) {
     writer.message(4, user.options, (inner, options) => inner.boolTrue(1, options.no_password));
   }
   return writer.finish();
 }
 
-/** Throws ProtobufError on invalid input. */
+/** Decodes a stored authpb record. Throws ProtobufError on invalid input. */
 export function decodeUser(bytes: Uint8Array): User {
   const reader = new ProtobufReader(bytes);
   let name = emptyByteString;
@@ -101,7 +102,7 @@ function encodePermission(writer: ProtobufWriter, permission: Permission): void 
   writer.byteStringNonEmpty(3, permission.range_end);
 }
 
-/** Throws ProtobufError on invalid input. */
+/** Decodes a stored authpb record. Throws ProtobufError on invalid input. */
 function decodePermission(reader: ProtobufReader): Permission {
   let permType: PermissionType = 'READ';
   let key = emptyByteString;
@@ -122,7 +123,7 @@ export function encodeRole(role: Role): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError on invalid input. */
+/** Decodes a stored authpb record. Throws ProtobufError on invalid input. */
 export function decodeRole(bytes: Uint8Array): Role {
   const reader = new ProtobufReader(bytes);
   let name = emptyByteString;
@@ -168,7 +169,10 @@ export function createAuthBuckets(tx: BatchTx): void {
   if (readRevision(tx) === 0) tx.put(Buckets.auth, revisionKey, bigEndian64(firstAuthRevision));
 }
 
-/** Throws ProtobufError on corrupt records. */
+/**
+ * Loads the users, roles, enabled flag and auth revision from the backend. Throws ProtobufError on corrupt
+ * records.
+ */
 export function readAuthState(reading: BackendReader): AuthState {
   const enabled = reading.get(Buckets.auth, enabledKey);
   const users = new SortedMap<ByteString, User>();

@@ -56,7 +56,8 @@ export class AuthStore {
     this.hasher = options.hasher;
     this.bugs = options.bugs ?? noBugs;
     this.state = this.load();
-    // Otherwise a store that restarts with auth enabled would reject every token.
+    // The token provider starts disabled. If auth was enabled before the restart, enable it, or it would
+    // reject every token.
     if (this.state.enabled) this.tokens.enable();
   }
 
@@ -73,7 +74,8 @@ export class AuthStore {
     this.backend = backend;
     this.tokens.disable();
     this.state = this.load();
-    // Otherwise the leader cannot act as root to revoke expired leases (etcd issue 13172).
+    // Enable the token provider again. Without it the leader could not act as root to revoke expired leases
+    // (etcd issue 13172).
     if (this.state.enabled && !this.bugs.has('tokens-off-after-snapshot')) this.tokens.enable();
   }
 
@@ -89,12 +91,12 @@ export class AuthStore {
 
   // --- mutations, called at apply time
 
-  /** Fails unless the user root exists and has the role root. */
+  /** Enables auth. Fails unless the user root exists and has the role root. */
   enable(): AuthErrorName | null {
     return this.applyDecision(operations.enable(this.state));
   }
 
-  /** Also invalidates all tokens. */
+  /** Disables auth and invalidates all tokens. */
   disable(): AuthErrorName | null {
     return this.applyDecision(operations.disable(this.state));
   }
@@ -103,14 +105,14 @@ export class AuthStore {
     return this.applyDecision(operations.addUser(this.state, request));
   }
 
-  /** Also invalidates the user's tokens. */
+  /** Deletes a user and invalidates its tokens. */
   userDelete(name: ByteString): AuthErrorName | null {
     return this.applyDecision(operations.deleteUser(this.state, name));
   }
 
   /**
-   * Also invalidates the user's tokens. See `UserAdd` for `hashedPassword`. A no-password user stays without
-   * one.
+   * Sets a user's password hash and invalidates the user's tokens. A user that was created without a password
+   * still has none afterwards.
    */
   userChangePassword(name: ByteString, hashedPassword: ByteString): AuthErrorName | null {
     return this.applyDecision(operations.changePassword(this.state, name, hashedPassword));
@@ -128,12 +130,15 @@ export class AuthStore {
     return this.applyDecision(operations.addRole(this.state, name));
   }
 
-  /** Also revokes the role from its users. */
+  /** Deletes a role and revokes it from its users. */
   roleDelete(name: ByteString): AuthErrorName | null {
     return this.applyDecision(operations.deleteRole(this.state, name));
   }
 
-  /** `permission` is null if the request did not include one. */
+  /**
+   * Grants a permission to a role. `permission` is null if the request did not include one, which is an
+   * error.
+   */
   roleGrantPermission(name: ByteString, permission: Permission | null): AuthErrorName | null {
     return this.applyDecision(operations.grantPermission(this.state, name, permission));
   }
@@ -167,7 +172,7 @@ export class AuthStore {
     return this.state.enabled;
   }
 
-  /** Starts at 1. Every change except `enable` increments it. */
+  /** The auth revision. It starts at 1, and every change except `enable` increments it. */
   get revision(): number {
     return this.state.revision;
   }
@@ -235,14 +240,14 @@ export class AuthStore {
   }
 
   /**
-   * A user may read its own record. As in etcd, an unauthenticated request counts as the user with the empty
-   * name.
+   * Checks permission to read a user's record: a user may read its own, and root may read any. As in etcd, an
+   * unauthenticated request counts as the user with the empty name.
    */
   checkUserGet(info: AuthInfo | null, name: ByteString): AuthErrorName | null {
     return (info?.username ?? emptyByteString) === name ? null : this.checkAdmin(info);
   }
 
-  /** A user may read the roles that it has. */
+  /** Checks permission to read a role: a user may read the roles that it has, and root may read any. */
   checkRoleGet(info: AuthInfo | null, role: ByteString): AuthErrorName | null {
     const user = info === null ? undefined : this.state.users.get(info.username);
     return user?.roles.includes(role) === true ? null : this.checkAdmin(info);
@@ -297,8 +302,9 @@ export class AuthStore {
   }
 
   /**
-   * Resolves a token at admission to its user and the auth revision to check at apply time. The value is null
-   * if auth is disabled or there is no token; the permission check rejects the latter if necessary.
+   * Resolves an incoming request's token to its user and to the auth revision that is checked when the
+   * request is applied. The result's value is null if auth is disabled or there is no token. A later
+   * permission check rejects a missing token if the request needs one.
    */
   authInfo(token: ByteString | undefined, nowNs: number): AuthResult<AuthInfo | null> {
     if (!this.state.enabled || token === undefined) return noUser;

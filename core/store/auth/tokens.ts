@@ -10,7 +10,8 @@ import type { Random } from '../../ports.ts';
 import { authOk, type AuthResult, refusedWith } from './errors.ts';
 
 /**
- * A request's user and the auth revision at admission. Proposed with the request and checked at apply time.
+ * A request's user, and the auth revision when the member accepted the request. Both go into the Raft entry
+ * and are checked when it is applied.
  */
 export interface AuthInfo {
   readonly username: ByteString;
@@ -74,7 +75,7 @@ export const unprotectedHasher: PasswordHasher = {
   },
 };
 
-/** etcd: simpleTokenTTL. Each use of a token resets its TTL. */
+/** The default lifetime of a simple token (etcd: simpleTokenTTL). Each use of the token restarts it. */
 export const simpleTokenTtlSeconds = 300;
 
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
@@ -162,7 +163,7 @@ export class SimpleTokens implements TokenProvider {
     this.sessions.set(token, { username, expiresNs: nowNs + this.ttlNs });
   }
 
-  /** Sessions are in LRU order, so the expired ones come first. */
+  /** Removes expired tokens. They come first, because `sessions` is in least recently used order. */
   private dropExpired(nowNs: number): void {
     for (const [token, session] of this.sessions) {
       if (nowNs < session.expiresNs) return;
@@ -178,7 +179,9 @@ export const jwtAlgorithms = [
 ] as const;
 export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
-/** Signs and verifies JWTs. The host provides it, because core has no cryptography. */
+/**
+ * Signs and verifies JWTs. `detcd serve` provides the implementation, because the core has no cryptography.
+ */
 export interface JwtSigner {
   readonly algorithm: JwtAlgorithm;
   /** Returns the signature. The field is null if this member has only the public key. */
@@ -193,7 +196,7 @@ interface JwtOptions {
   readonly originUnixSeconds: number;
 }
 
-/** etcd's default for the `ttl` option. */
+/** The default lifetime of a JWT, as for the `ttl` option of etcd's --auth-token. */
 export const jwtTtlSeconds = 300;
 
 interface Claims {
@@ -261,7 +264,8 @@ export class JwtTokens implements TokenProvider {
   }
 
   invalidateUser(_username: ByteString): void {
-    // The triggering change increments the auth revision, which makes all tokens stale.
+    // A JWT cannot be revoked. The change to the user increments the auth revision instead, which makes all
+    // existing tokens stale.
   }
 
   private unixSeconds(nowNs: number): number {

@@ -7,7 +7,10 @@ import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { nsPerMs } from '../../limits.ts';
 import { type LeaseId, readLease, writeLease } from '../mvcc/revision.ts';
 
-/** The expiry of every lease on a non-leader. Only the leader's lessor, the primary, tracks time. */
+/**
+ * The expiry time of every lease on a member that is not the leader. Only the leader tracks when leases
+ * expire.
+ */
 export const forever = Infinity;
 
 export interface Lease {
@@ -27,28 +30,31 @@ export interface LeaseState extends Lease {
   remainingTtl: number;
   expiryMs: number;
   /**
-   * How many checkpoints this member issued as primary, and how many of those are known to be applied or
-   * lost.
+   * How many checkpoints this member has proposed for the lease as leader, and how many of those are known to
+   * be applied or lost.
    */
   checkpointsTaken: number;
   checkpointsSettled: number;
   readonly keys: Set<ByteString>;
 }
 
-/** Seconds that a new primary gives the lease: the checkpointed remainder if any, otherwise the full TTL. */
+/**
+ * The seconds that a new leader gives the lease: the remaining TTL from its last checkpoint if there is one,
+ * otherwise the full TTL.
+ */
 export function secondsToRun(lease: Lease): number {
   return lease.remainingTtl > 0 ? lease.remainingTtl : lease.ttl;
 }
 
 /**
- * Leases use whole milliseconds, because the maximum TTL in nanoseconds exceeds 2^53. Rounding up makes a
- * lease expire up to 1 ms late, never early.
+ * Converts the member's clock to the whole milliseconds that leases use, because the maximum TTL in
+ * nanoseconds exceeds 2^53. Rounding up makes a lease expire up to 1 ms late, never early.
  */
 export function expiryClockMs(nowNs: number): number {
   return Math.ceil(nowNs / nsPerMs);
 }
 
-/** The clock is rounded down here, because rounding up would expire leases early. */
+/** Whether the lease has expired. The current time is rounded down, so that a lease never expires early. */
 export function isExpired(lease: Lease, nowNs: number): boolean {
   return Math.floor(nowNs / nsPerMs) >= lease.expiryMs;
 }
@@ -74,9 +80,9 @@ export function minimumTtl(electionTicks: number, heartbeatIntervalMs: number): 
 /** leasepb.Lease: what the `lease` bucket stores. */
 interface LeaseRecord {
   readonly id: LeaseId;
-  /** Seconds. */
+  /** The granted TTL in seconds. */
   readonly ttl: number;
-  /** Seconds; 0 unless checkpoints are persisted. */
+  /** The remaining TTL in seconds at the last checkpoint. 0 unless checkpoints are persisted. */
   readonly remainingTtl: number;
 }
 
@@ -95,7 +101,7 @@ export function encodeLease(record: LeaseRecord): Uint8Array {
   return writer.finish();
 }
 
-/** Throws ProtobufError on invalid input. */
+/** Decodes a stored lease. Throws ProtobufError on invalid input. */
 export function decodeLease(bytes: Uint8Array): LeaseRecord {
   const reader = new ProtobufReader(bytes);
   let id: LeaseId = 0n;

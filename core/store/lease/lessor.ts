@@ -134,7 +134,8 @@ export class Lessor implements LeaseAttachments {
     const lease = this.leases.get(id);
     if (lease === undefined) return 'not-found';
     const txn = store.write();
-    // The order determines the sub revisions, so it must be the same on all members (etcd issue 6559).
+    // Delete the keys in sorted order. The order determines each delete's sub revision, so it must be the
+    // same on all members (etcd issue 6559).
     const keys = this.bugs.has('revokes-in-map-order') ? [...lease.keys] : keysOf(lease);
     for (const key of keys) txn.deleteRange({ kind: 'point', key });
     txn.batch.delete(Buckets.lease, leaseKey(id));
@@ -144,7 +145,7 @@ export class Lessor implements LeaseAttachments {
   }
 
   private forget(lease: Lease): void {
-    // Every attached key exists, and deleting it detached it.
+    // Deleting a key from the store detaches it from its lease, so no key may be left by now.
     assert(lease.keys.size === 0, `lease ${lease.id} has keys that the store does not have`);
     this.leases.delete(lease.id);
     this.expiries.delete(lease.id);
@@ -152,8 +153,8 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Records remaining TTLs, so that the next primary does not restart the leases in full. Ignores unknown
-   * leases.
+   * Applies lease checkpoints: records each lease's remaining TTL, so that the next leader does not restart
+   * the lease with its full TTL. Ignores unknown leases.
    */
   checkpoint(checkpoints: readonly LeaseCheckpoint[], nowNs: number): void {
     const leases = checkpoints.flatMap(({ ID, remaining_TTL }) => {
@@ -196,8 +197,9 @@ export class Lessor implements LeaseAttachments {
   // --- expiry tracking on the primary
 
   /**
-   * Makes this lessor the primary. Call it when the leader has applied the first entry of its term. The last
-   * renewal times are unknown, so every lease restarts, extended by `extendNs` (one election timeout).
+   * Starts tracking lease expiry, which makes this lessor the primary. Call it when the leader has applied
+   * the first entry of its term. A new leader does not know when leases were last renewed, so every lease
+   * restarts, extended by `extendNs` (one election timeout).
    */
   promote(nowNs: number, extendNs: number): void {
     this.primary = true;
@@ -205,8 +207,8 @@ export class Lessor implements LeaseAttachments {
     spreadPileUps(this.leases.values(), expiryClockMs(nowNs), (lease, byMs) => {
       this.restart(this.leases.get(lease.id) as LeaseState, nowNs, extendNs + byMs * nsPerMs);
     });
-    // Each leader must schedule checkpoints, or all later leaders would restart from the first leader's last
-    // checkpoint (etcd pull request 13508).
+    // Injected bug: a new leader schedules no checkpoints. All later leaders then restart a lease from the
+    // first leader's last checkpoint (etcd pull request 13508).
     if (this.bugs.has('checkpoints-end')) this.dueCheckpoints.clear();
   }
 
@@ -217,7 +219,8 @@ export class Lessor implements LeaseAttachments {
     this.dueCheckpoints.clear();
     for (const lease of this.leases.values()) {
       lease.expiryMs = forever;
-      // In-flight checkpoints are either lost or ordered before the next primary's first entry.
+      // Stop waiting for this member's proposed checkpoints. Each is either lost or applied before the next
+      // leader's first entry.
       lease.checkpointsSettled = lease.checkpointsTaken;
     }
   }
@@ -246,10 +249,11 @@ export class Lessor implements LeaseAttachments {
     if (!this.primary) return { kind: 'not-primary' };
     const lease = this.leases.get(id);
     if (lease === undefined) return { kind: 'not-found' };
-    // A revoke may already be proposed, so a successful renewal could be followed by an immediate expiry.
+    // Do not renew an expired lease. Its revoke may already be proposed, and would delete the lease right
+    // after the renewal succeeded.
     if (isExpired(lease, nowNs)) return { kind: 'expired' };
-    // Clear the checkpoint first. Otherwise the next primary would restart from it and expire the lease
-    // early.
+    // If the lease has a checkpoint, or one is in flight, it must be cleared through the log first. Otherwise
+    // the next leader would use that old remaining TTL and expire the lease early.
     if (lease.remainingTtl > 0 || lease.checkpointsSettled < lease.checkpointsTaken) {
       return { kind: 'checkpoint', pending: { lease, checkpointsTaken: lease.checkpointsTaken } };
     }
@@ -270,7 +274,8 @@ export class Lessor implements LeaseAttachments {
     const present = this.leases.get(lease.id);
     const rechecks = !this.bugs.has('renews-dead-lease');
     if (rechecks && this.primary && present !== lease) return { kind: 'not-found' };
-    // Proposals stay in order, so all earlier checkpoints are now applied or lost.
+    // Proposals are applied in order, so every checkpoint proposed before this renewal is now applied or
+    // lost.
     if (present !== undefined) {
       present.checkpointsSettled = Math.max(present.checkpointsSettled, checkpointsTaken);
     }
@@ -334,7 +339,10 @@ export class Lessor implements LeaseAttachments {
     return this.leaseOfKey.get(key) ?? noLease;
   }
 
-  /** Only the primary knows the remaining TTL. Includes the keys if `withKeys` is true. */
+  /**
+   * Returns a lease's remaining TTL, which only the leader knows. Includes the attached keys if `withKeys` is
+   * true.
+   */
   timeToLive(id: LeaseId, nowNs: number, withKeys: boolean): TimeToLive {
     if (!this.primary) return { kind: 'not-primary' };
     const lease = this.leases.get(id);
@@ -391,7 +399,7 @@ type TimeToLive =
       /** Seconds left, rounded down; 0 or less if the lease has expired and is not revoked yet. */
       readonly ttl: number;
       readonly grantedTtl: number;
-      /** In byte order. */
+      /** The attached keys, sorted in byte order. */
       readonly keys: readonly ByteString[];
     }
   | { readonly kind: 'not-primary' }
@@ -399,11 +407,14 @@ type TimeToLive =
 
 interface LeaseCheckpoint {
   readonly ID: LeaseId;
-  /** Seconds. */
+  /** The lease's remaining TTL in seconds. */
   readonly remaining_TTL: number;
 }
 
-/** Below the revoke rate limit, to leave room for leases that expire later. */
+/**
+ * The most lease expiries per second that `spreadPileUps` allows. It is below the revoke rate limit, to leave
+ * room for other leases.
+ */
 const spreadPerSecond = Math.floor((3 * leaseRevokesPerSecond) / 4);
 
 const secondMs = 1000;
@@ -436,7 +447,8 @@ function spreadPileUps(
     if (inWindow <= spreadPerSecond) continue;
     const slotMs = Math.ceil((inWindow * secondMs) / spreadPerSecond);
     const byMs = Math.max(0, slotMs - (remainingMs - windowStartMs));
-    // Extend the window to the delayed lease, so that leases due before it are spread too.
+    // Extend the window up to this lease's new expiry, so that other leases that expire before then are
+    // delayed too.
     windowEndMs = windowStartMs + slotMs;
     delay(lease, byMs);
   }
@@ -465,7 +477,10 @@ interface LeaseBackend {
   unlock(): void;
 }
 
-/** The part of the key-value store that a revoke uses. Its write transaction includes the backend's. */
+/**
+ * The part of the key-value store that revoking a lease needs. Its transaction exposes the backend
+ * transaction as `batch`, so that a lease and its keys are deleted atomically.
+ */
 interface RevokeStore {
   write(): RevokeTxn;
 }

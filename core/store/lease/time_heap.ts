@@ -16,7 +16,7 @@ export class TimeHeap {
     return this.items.length;
   }
 
-  /** The earliest, or undefined if there is none. */
+  /** The item that is due first, or undefined if the heap is empty. */
   get first(): Item | undefined {
     return this.items[0];
   }
@@ -53,7 +53,7 @@ export class TimeHeap {
     this.positions.set(item.id, at);
   }
 
-  /** Returns the item's new position. */
+  /** Moves the item at `from` up until the heap is in order. Returns its new position. */
   private siftUp(from: number): number {
     const item = this.items[from] as Item;
     let at = from;

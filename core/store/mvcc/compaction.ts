@@ -109,7 +109,8 @@ function scan(
     const kept =
       history !== undefined && keeps(history, stored.revision, compaction.revision, keptTombstones);
     if (!kept) removed.push(key);
-    // If no key exists at the revision, hash what the previous compaction left. See hashKv.
+    // Normally only the kept entries are hashed. If no key exists at the compact revision, etcd hashes every
+    // entry that the previous compaction left, and so does this (see `hashKv` in store.ts).
     progress.hasher.add(key, value, stored, () => kept || !progress.keysExist);
     progress.next = `${key}\0` as ByteString;
     return scanned < entriesMax;
@@ -126,7 +127,10 @@ function writeCompactRevision(tx: BatchTx, key: ByteString, main: number): void 
   tx.put(Buckets.meta, key, toBytes(revisionKey({ main, sub: 0 })));
 }
 
-/** -1 if there is none. Throws MvccError. */
+/**
+ * Reads the revision of the last scheduled or finished compaction from the `meta` bucket. Returns -1 if there
+ * is none. Throws MvccError if it is corrupt.
+ */
 export function readCompactRevision(reading: BackendReader, key: ByteString): number {
   const bytes = reading.get(Buckets.meta, key);
   if (bytes === undefined) return notCompacted;

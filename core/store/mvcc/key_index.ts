@@ -27,7 +27,10 @@ import { type KeyRange, type KeyValue, type LeaseId, noLease, type Revision } fr
 
 /** The history of one key. Flat plain data, because there can be millions. */
 export interface KeyIndex {
-  /** Two numbers per change, in revision order: `main`, and `2 * sub + (tombstone ? 1 : 0)`. */
+  /**
+   * The key's changes in revision order, as two numbers each: the main revision, then `2 * sub + (tombstone ?
+   * 1 : 0)`, where `sub` is the change's position in its transaction.
+   */
   changes: number[];
   /** Revision of the put that created the key; 0 if it does not exist now. */
   created: number;
@@ -66,7 +69,8 @@ export function addTombstone(index: KeyIndex, revision: Revision): void {
 }
 
 /**
- * Shorter arrays are reallocated at their exact size, because `push` would reserve a lot of spare capacity.
+ * A `changes` array shorter than this is copied at its exact size on each append, because `push` would
+ * reserve a lot of spare capacity.
  */
 const tightLength = 8;
 

@@ -53,7 +53,8 @@ export function restoreState(
   view.visit(Buckets.key, '' as ByteString, undefined, (key, value) => {
     const record = decodeRecord(key, value);
     const { main, sub } = record.revision;
-    // A put and a tombstone at the same revision have different bucket keys, so duplicates are possible.
+    // Reject a duplicate revision. A corrupt bucket can hold one, because a put and a tombstone at the same
+    // revision have different bucket keys.
     if (compareRevisions(last, record.revision) >= 0)
       throw new MvccError(`revision ${main}.${sub} occurs twice`);
     last = record.revision;
@@ -62,7 +63,8 @@ export function restoreState(
   });
   view.end();
   state.index.sortKeys();
-  // Even an unfinished compaction may have deleted every revision up to its own (etcd issue 17780).
+  // The store's revision is at least the compact revision. The entries alone may not show that, because even
+  // an unfinished compaction may have deleted all of them (etcd issue 17780).
   const known = bugs.has('compaction-forgets-revision') ? finished : Math.max(finished, scheduled);
   state.revision = Math.max(state.revision, known);
   state.finishedCompactRevision = finished;

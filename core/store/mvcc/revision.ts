@@ -21,8 +21,8 @@ import { SortedMap } from '../../base/sorted_map.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /**
- * An int64. It is a bigint because etcd's lease ids use all 63 bits and must round-trip through a real data
- * directory. Revisions, versions and counts stay far below 2^53 and are numbers.
+ * A lease id (int64). It is a bigint because etcd's lease ids use all 63 bits and must round-trip through a
+ * real data directory. Revisions, versions and counts stay far below 2^53 and are numbers.
  */
 export type LeaseId = bigint;
 
@@ -33,11 +33,11 @@ export const noLease: LeaseId = 0n;
 export interface KeyValue {
   /** The key. It is never empty. */
   readonly key: ByteString;
-  /** Revision of the put that created the key's current generation. */
+  /** The revision of the put that created the key, or that created it again after its last delete. */
   readonly create_revision: number;
   /** Revision of this put. */
   readonly mod_revision: number;
-  /** Number of puts in the current generation, 1 for the one that created it. */
+  /** The number of puts since the key was created, starting at 1. A delete resets it. */
   readonly version: number;
   /** The stored value. */
   readonly value: ByteString;
@@ -138,7 +138,7 @@ export function encodeKeyValue(writer: ProtobufWriter, kv: KeyValue): void {
   writeLease(writer, 6, kv.lease);
 }
 
-/** Throws ProtobufError on invalid input. */
+/** Decodes an mvccpb.KeyValue. Throws ProtobufError on invalid input. */
 export function decodeKeyValue(reader: ProtobufReader): KeyValue {
   let key = emptyByteString;
   let create_revision = 0;
@@ -218,7 +218,8 @@ export function compareRevisions(a: Revision, b: Revision): number {
 }
 
 /**
- * Bytes of a revision as a key of etcd's `key` bucket: BE64(main) '_' BE64(sub), then 't' for a tombstone.
+ * The length of a key in etcd's `key` bucket: 8 big-endian bytes of the main revision, '_', and 8 of the sub
+ * revision. A tombstone's key has an extra 't'.
  */
 const revisionBytes = 17;
 const separator = 0x5f;
@@ -233,7 +234,8 @@ export function revisionKey({ main, sub }: Revision, tombstone = false): ByteStr
     throw new AssertionError(`revision: expected 0 to 2^53 - 1, got ${main} and ${sub}`);
   const mainHigh = Math.floor(main / twoTo32);
   const subHigh = Math.floor(sub / twoTo32);
-  // A single call, because V8 keeps concatenated strings as ropes until they are compared.
+  // Build the key in one call. V8 would keep a concatenation as a rope, which it must flatten before
+  // comparing.
   const key = String.fromCharCode(
     mainHigh >>> 24,
     (mainHigh >>> 16) & 255,
@@ -256,7 +258,7 @@ export function revisionKey({ main, sub }: Revision, tombstone = false): ByteStr
   return (tombstone ? `${key}t` : key) as ByteString;
 }
 
-/** Throws RangeError if `key` is not a valid revision key. */
+/** Decodes a key of the `key` bucket. Throws RangeError if it is not a valid revision key. */
 export function parseRevisionKey(key: ByteString): StoredRevision {
   const tombstone = key.length === revisionBytes + 1;
   const wellFormed =
@@ -271,7 +273,7 @@ export function encodeRevision(revision: Revision, tombstone: boolean): Uint8Arr
   return toBytes(revisionKey(revision, tombstone));
 }
 
-/** Throws RangeError if `bytes` is not a valid revision key. */
+/** Like `parseRevisionKey`, but takes a Uint8Array. */
 export function decodeRevision(bytes: Uint8Array): StoredRevision {
   return parseRevisionKey(fromBytes(bytes));
 }
@@ -363,7 +365,7 @@ export class KvHasher {
  * Two members at the same revision with different digests have diverged.
  */
 export interface StateDigest {
-  /** Unsigned 32-bit numbers. */
+  /** The two 32-bit sums, both unsigned. */
   low: number;
   high: number;
 }

@@ -265,7 +265,7 @@ export class WriteTxn implements ReadView {
     return readRange(this.state, this, range, options);
   }
 
-  /** Returns the transaction's revision. */
+  /** Puts a key, and returns the revision that this transaction writes. */
   put(key: ByteString, value: ByteString, lease: LeaseId = noLease): number {
     const revision = this.nextRevision();
     const { digest, leases, pairs } = this.state;
@@ -339,7 +339,10 @@ export class WriteTxn implements ReadView {
   }
 }
 
-/** An encoded change and its bucket key. Shared between members, so it must not be modified. */
+/**
+ * An encoded change and its bucket key. The members of a simulated cluster share these objects, so they must
+ * not be modified.
+ */
 interface Change {
   readonly record: RevisionRecord;
   readonly key: ByteString;
@@ -389,7 +392,8 @@ function isSamePair(a: KeyValue, b: KeyValue): boolean {
 /** Computes HashKV up to and including a readable revision by scanning the history. */
 function hashKv(backend: Backend, index: TreeIndex, compactRevision: number, revision: number): KvHash {
   const hasher = new KvHasher(compactRevision, revision);
-  // If no key exists at the revision, etcd hashes what the compaction left.
+  // Of the entries at or below the compact revision, etcd hashes those visible at `revision`. If no key
+  // exists at `revision`, it hashes those visible at the compact revision instead.
   const foundAt = index.hasKeysAt(revision) ? revision : compactRevision;
   const view = backend.read();
   view.visit(Buckets.key, '' as ByteString, undefined, (key, value) => {

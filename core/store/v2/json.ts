@@ -24,8 +24,8 @@ const asciiEscapes = Array.from({ length: 0x80 }, (_, code) => {
 });
 
 /**
- * Writes the escaped bytes to `out`, if given, and returns their length. It uses a buffer because appending
- * to a string one character at a time costs about 30 bytes each.
+ * Writes the JSON-escaped bytes to `out`, if given, and returns their length. It uses a buffer because
+ * appending to a string one character at a time costs about 30 bytes of memory per character.
  */
 function escapeInto(out: Uint8Array | null, bytes: ByteString): number {
   let end = 0;
@@ -175,8 +175,8 @@ export function formatTime(ns: bigint): string {
 }
 
 /**
- * The Gregorian date of a day since 1970, by eras of 400 years that start in March, so that the leap day
- * comes last.
+ * Formats a day since 1970 as a Gregorian date. The calculation uses 400-year eras with years that start in
+ * March, so that the leap day comes last.
  */
 function formatDay(dayOfEpoch: number): string {
   const days = dayOfEpoch + daysToEpoch;

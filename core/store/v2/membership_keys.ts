@@ -8,7 +8,7 @@ import type { V2Request } from './request.ts';
 
 export const membersKey = '/0/members' as ByteString;
 export const removedMembersKey = '/0/removed_members' as ByteString;
-/** Its value is the cluster's version as plain text, such as `3.4.0`. */
+/** The key that holds the cluster version as plain text, such as `3.4.0`. */
 export const clusterVersionKey = '/0/version' as ByteString;
 
 export function memberStoreKey(id: bigint): ByteString {
@@ -41,7 +41,10 @@ export interface MemberAttributes {
   readonly clientUrls: readonly string[];
 }
 
-/** {"peerURLs":[...],"isLearner":true}; a voter has no "isLearner". */
+/**
+ * Formats a member's peer URLs and learner flag as `{"peerURLs":[...],"isLearner":true}`. A voter has no
+ * "isLearner".
+ */
 export function raftAttributesJson({ peerUrls, isLearner }: RaftAttributes): ByteString {
   return jsonObject([
     ['peerURLs', listJson(peerUrls)],
@@ -49,7 +52,7 @@ export function raftAttributesJson({ peerUrls, isLearner }: RaftAttributes): Byt
   ]);
 }
 
-/** {"name":"...","clientURLs":[...]}, omitting empty fields. */
+/** Formats a member's name and client URLs as `{"name":"...","clientURLs":[...]}`, omitting empty fields. */
 export function attributesJson({ name, clientUrls }: MemberAttributes): ByteString {
   return jsonObject([
     ['name', name === '' ? null : jsonString(fromText(name))],
@@ -62,13 +65,13 @@ export function listJson(texts: readonly string[]): string {
   return `[${texts.map((text) => jsonString(fromText(text))).join(',')}]`;
 }
 
-/** Throws V2SnapshotError on invalid input. */
+/** Parses the JSON value of a membership key. Throws V2SnapshotError on invalid input. */
 export function parseRaftAttributes(json: ByteString): RaftAttributes {
   const place = JsonCursor.parse(toBytes(json));
   return { peerUrls: readList(place.field('peerURLs')), isLearner: place.field('isLearner').flag() };
 }
 
-/** Throws V2SnapshotError on invalid input. */
+/** Parses the JSON value of a membership key. Throws V2SnapshotError on invalid input. */
 export function parseAttributes(json: ByteString): MemberAttributes {
   const place = JsonCursor.parse(toBytes(json));
   const name = toText(place.field('name').text(emptyByteString));

@@ -17,9 +17,9 @@ export interface V2Request {
   readonly path: ByteString;
   readonly val: ByteString;
   readonly dir: boolean;
-  /** Empty matches any value. */
+  /** The value that the node must currently have. Empty matches any value. */
   readonly prevValue: ByteString;
-  /** Unsigned. 0 matches any index. */
+  /** The modified index that the node must currently have. 0 matches any index. */
   readonly prevIndex: bigint;
   /** Null if the client did not set it. */
   readonly prevExist: boolean | null;
@@ -90,7 +90,7 @@ export function encodeV2Request(request: V2Request): Uint8Array {
 
 type Draft = { -readonly [Field in keyof V2Request]: V2Request[Field] };
 
-/** Throws ProtobufError. Unknown fields are skipped. */
+/** Decodes an etcdserverpb.Request, skipping unknown fields. Throws ProtobufError on malformed input. */
 export function decodeV2Request(bytes: Uint8Array): V2Request {
   const reader = new ProtobufReader(bytes);
   const draft: Draft = { ...nothing };
@@ -144,7 +144,10 @@ export function isV2Request(data: Uint8Array): boolean {
   }
 }
 
-/** Returns field 2 if at most field 1 precedes it. This is enough to rule out most non-v2 entries. */
+/**
+ * Returns field 2 (a v2 request's method) if the message starts with it, or with field 1 and then it.
+ * Otherwise returns null. This cheaply rules out most entries that are not v2 requests.
+ */
 function firstText(reader: ProtobufReader): ByteString | null {
   if (!reader.next()) return null;
   if (reader.field === 1) {
@@ -158,7 +161,10 @@ function firstText(reader: ProtobufReader): ByteString | null {
 export type V2ApplyResult =
   | { readonly kind: 'event'; readonly event: V2Event }
   | { readonly kind: 'error'; readonly error: V2Error }
-  /** A SYNC, which has no waiting client. `expired` is the number of deleted nodes. */
+  /**
+   * The result of a SYNC, which deletes expired nodes and has no waiting client. `expired` is the number
+   * deleted.
+   */
   | { readonly kind: 'synced'; readonly expired: number }
   /** The method is not valid in the log (etcd: "etcdserver: unknown method"). */
   | { readonly kind: 'unknownMethod' };

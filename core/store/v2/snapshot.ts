@@ -182,7 +182,7 @@ function readSlot(place: JsonCursor): V2Event | null {
     action,
     node: readView(place.field('node')),
     prevNode: before.isNull ? null : readView(before),
-    // etcd does not save this either. A watch fills in its own index.
+    // Snapshots do not store `etcdIndex`, in etcd either. It is filled in when a watch receives the event.
     etcdIndex: 0,
     refresh: place.field('refresh').flag(),
   };

@@ -27,16 +27,16 @@ const clusterNamespace = '/0' as ByteString;
 export const keysNamespace = '/1' as ByteString;
 
 export interface Expiry {
-  /** Nanoseconds since 1970; null: never. */
+  /** When the node expires, in nanoseconds since 1970. Null means never. */
   readonly expireNs: bigint | null;
-  /** Keeps the value and notifies no watcher. */
+  /** If true, only the TTL is updated: the value is kept and no watcher is notified. */
   readonly refresh: boolean;
 }
 
 interface Comparison {
-  /** Empty matches any value. */
+  /** The value that the node must currently have. Empty matches any value. */
   readonly prevValue: ByteString;
-  /** 0 matches any index. */
+  /** The modified index that the node must currently have. 0 matches any index. */
   readonly prevIndex: bigint;
 }
 
@@ -87,7 +87,7 @@ export class V2Store {
     return this.keys.hasExpiring;
   }
 
-  /** `/v2/stats/store`. UTF-8 JSON. */
+  /** Returns the store's counters as UTF-8 JSON, the response to `/v2/stats/store`. */
   statsJson(): ByteString {
     return this.stats.json(this.hub.count);
   }
@@ -146,8 +146,8 @@ export class V2Store {
    */
   update(path: ByteString, options: Expiry & { readonly value: ByteString }, nowNs: bigint): V2Event {
     const clean = cleanPath(path);
-    // etcd 3.4 counts this failure and the directory one below as successes. Match it, because snapshots
-    // include the counters.
+    // etcd 3.4 counts two failures as `updateSuccess`: a read-only path, and a value for a directory. Do the
+    // same, because snapshots include the counters.
     this.refuseReadOnly(clean, 'updateSuccess');
     const node = this.find(clean, 'updateFail');
     if (isDirectory(node) && options.value !== '') throw this.refused('updateSuccess', V2Code.notFile, clean);
@@ -299,14 +299,15 @@ export class V2Store {
   ): V2Event {
     const prevNode = viewNode(node, nowNs);
     const changed = this.keys.change(node.path, refresh ? node.value : value, expireNs);
-    // The event has the new index, even though a directory keeps its old one.
+    // The event carries the store's new index, even for a directory, whose own `modifiedIndex` does not
+    // change.
     const view = { ...viewNode(changed, nowNs), modifiedIndex: this.currentIndex };
     return this.publish(this.event(action, view, prevNode, refresh));
   }
 
   /**
-   * Watchers of a deleted directory's descendants receive the directory's event. As in etcd, a streaming
-   * watcher of the deleted node itself receives the event twice.
+   * Removes a node and notifies the watchers. Watchers of a deleted directory's descendants receive the
+   * directory's event. As in etcd, a streaming watcher of the deleted node itself receives the event twice.
    */
   private remove(action: V2Action, node: TreeNode, nowNs: bigint): V2Event {
     this.keys.remove(node);

@@ -36,7 +36,7 @@ type CreateFailure =
 export class Keyspace {
   private readonly tree: Tree;
   private index = 0;
-  /** Built lazily from the tree; null until needed. */
+  /** The expiry queue. It is built lazily from the tree, and null until it is first needed. */
   private known: Expiries | null = null;
 
   constructor(namespaces: readonly ByteString[]) {
@@ -86,7 +86,7 @@ export class Keyspace {
     this.known = null;
   }
 
-  /** Makes this one a copy of the other; nodes are shared until one side changes them. */
+  /** Makes this keyspace a copy of `other`. Nodes are shared until one side changes them. */
   copyFrom(other: Keyspace): void {
     this.reset(other.tree.share(), other.index);
   }
@@ -305,7 +305,7 @@ export interface TreeNode {
   readonly path: ByteString;
   readonly createdIndex: number;
   modifiedIndex: number;
-  /** Nanoseconds since 1970; null: never. */
+  /** When the node expires, in nanoseconds since 1970. Null means never. */
   expireNs: bigint | null;
   /** Empty for a directory. */
   value: ByteString;
@@ -392,7 +392,7 @@ export function listNode(whole: TreeNode, recursive: boolean, nowNs: bigint): No
 export function postOrderNodes(whole: TreeNode): readonly TreeNode[] {
   const found: TreeNode[] = [];
   const open = [whole];
-  // Build the reverse: pre-order, last child first.
+  // Collect the nodes in pre-order, last child first. Reversing that gives post-order.
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     found.push(node);
     if (isDirectory(node)) for (const [, child] of sortedChildren(node)) open.push(child);

@@ -40,7 +40,8 @@ export class WatcherHub {
 
   /**
    * Creates a watcher. As in etcd, if the history has a matching event, the watcher gets only that event,
-   * even in stream mode. The client then watches again from the next index. Throws V2Error 401.
+   * even in stream mode. The client then watches again from the next index. Throws V2Error 401 if the start
+   * index is older than the history.
    */
   watch(key: ByteString, options: WatchOptions, storeIndex: number): V2Watcher {
     const past = this.scan(key, options, storeIndex);

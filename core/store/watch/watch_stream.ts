@@ -60,24 +60,27 @@ export class WatchStream implements WatcherOutput {
 
   // --- the client's requests
 
-  /** False while the control buffer is full. The next request must then wait. */
+  /**
+   * Whether the stream can handle another request. False while its buffer of create and cancel responses is
+   * full.
+   */
   get acceptsRequests(): boolean {
     return this.controlUsed < this.host.limits.controlSlots;
   }
 
-  /** Number of responses in the channel. */
+  /** The number of queued event and progress responses (the stream's channel). */
   get queuedResponses(): number {
     return this.channelUsed;
   }
 
-  /** Number of responses in the control buffer. */
+  /** The number of queued responses to create and cancel requests (the stream's control buffer). */
   get queuedControls(): number {
     return this.controlUsed;
   }
 
   /**
    * Creates a watcher and returns its id, or null if the request is invalid. Queues a response either way.
-   * The caller must check permissions: see `refuse`.
+   * The caller must check permissions first, and call `refuse` instead if they are missing.
    */
   create(request: WatchCreateRequest): number | null {
     // An empty key means the lowest key.
@@ -269,14 +272,20 @@ export class WatchStream implements WatcherOutput {
   }
 }
 
-/** Watchers that share an event also share its previous value, so the backend decodes it only once. */
+/**
+ * Caches each event's version with `prev_kv`. Watchers that share an event then share its previous value, so
+ * it is read from the backend only once.
+ */
 const eventsWithPrevious = new WeakMap<WatchEvent, WatchEvent>();
 
 /** A queued response. If it has a watcher, `prev_kv` and fragmentation are applied when it is dequeued. */
 interface QueuedResponse {
   readonly response: WatchResponse;
   readonly watcher: Watcher | null;
-  /** Counts against the control buffer, not against the channel. */
+  /**
+   * True for a response to a create or cancel request. It takes a slot in the control buffer instead of the
+   * event channel.
+   */
   readonly control: boolean;
 }
 
@@ -313,9 +322,9 @@ const WatchErrors = {
  */
 type WatcherState = 'synced' | 'unsynced' | 'victim' | 'gone';
 
-/** The destination of a watcher's responses. */
+/** The stream to which the store delivers a watcher's responses. */
 interface WatcherOutput {
-  /** Returns false and queues nothing if the channel is full. */
+  /** Queues events for a watcher. Returns false and queues nothing if the stream's event buffer is full. */
   offerEvents(watcher: Watcher, events: readonly WatchEvent[], revision: number): boolean;
   offerCompacted(watcher: Watcher, compactRevision: number): boolean;
 }
@@ -335,7 +344,8 @@ interface WatcherOptions {
 export interface Watcher extends WatcherOptions {
   readonly output: WatcherOutput;
   /**
-   * The next revision to deliver. All earlier events were passed to the stream or are held as a victim batch.
+   * The next revision to deliver. All earlier events were passed to the stream, or are held by the store
+   * because the stream was full.
    */
   minRevision: number;
   state: WatcherState;
@@ -382,7 +392,7 @@ function fragmentsOf(response: WatchResponse, bytesMax: number): WatchResponse[]
   return parts.map((events, i) => ({ ...response, events, fragment: i < parts.length - 1 }));
 }
 
-/** Allowance for the header and other fields. */
+/** The bytes reserved in each fragment for the header and other fields besides the events. */
 const headBytes = 64;
 
 const writer = new ProtobufWriter();
@@ -430,13 +440,13 @@ export interface WatchSource {
 
 /** Watch limits. Tests use smaller values to reach the overflow paths sooner. */
 export interface WatchLimits {
-  /** Capacity of a stream's channel, which its watchers share. */
+  /** The number of event and progress responses that a stream can queue for all its watchers together. */
   readonly channelSlots: number;
-  /** Capacity of a stream's control buffer. */
+  /** The number of responses to create and cancel requests that a stream can queue. */
   readonly controlSlots: number;
-  /** Maximum number of unsynced watchers handled per round. */
+  /** The most lagging watchers that one catch-up pass (`syncUnsynced`) serves. */
   readonly watchersPerSync: number;
-  /** Maximum number of revisions that a watcher gets per round. */
+  /** The most revisions that one catch-up pass sends to a watcher. */
   readonly batchRevisionsMax: number;
   readonly progressIntervalMs: number;
   /** Larger responses are split if the client enabled `fragment`. */

@@ -1,9 +1,11 @@
 /**
- * Delivers events to watchers (etcd: watchableStore). A watcher is in one of three states:
+ * Delivers events to watchers (etcd: watchableStore). Each client's stream has a bounded queue of responses,
+ * called its channel. A watcher is in one of three states, named as in etcd:
  *
  * - `synced`: it is up to date and gets changes as they happen.
- * - `unsynced`: it reads older revisions from the store, in rounds that serve many watchers with one scan.
- * - `victim`: its client's channel was full, so the store holds its events.
+ * - `unsynced`: it lags behind. A periodic catch-up round reads the missed revisions from the store, with one
+ *   scan for many watchers.
+ * - `victim`: its stream's channel was full, so this store holds its events until there is room.
  *
  * Example: the store is at revision 100, and a client watches a frequently changing key from revision 40.
  *
@@ -15,8 +17,8 @@
  *     channel drains  gets 102; needs 103 but the store is at 104: unsynced again
  *     next round      gets 103 and 104: synced
  *
- * Invariant: every event below a watcher's `minRevision` was sent, is in its stream's channel, or is held as
- * its victim batch. So no event is lost or duplicated.
+ * Invariant: every event below a watcher's `minRevision` was sent, is in its stream's channel, or is held
+ * here for a victim. So no event is lost or duplicated.
  */
 import { assert, fail } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
@@ -34,11 +36,12 @@ import {
 } from './watch_stream.ts';
 
 /**
- * The host must:
+ * Tracks all watchers of a member and delivers the key-value store's changes to their streams. It has no
+ * timers of its own, so the member that owns it must:
  *
  * - call `onWrite` at the end of every write transaction;
- * - call `syncUnsynced` every `watchSyncIntervalMs`, and `syncVictims` every `watchVictimIntervalMs`, while
- *   there are such watchers;
+ * - call `syncUnsynced` every `watchSyncIntervalMs` while any watcher lags behind the store;
+ * - call `syncVictims` every `watchVictimIntervalMs` while any watcher waits for room in its stream;
  * - call `tickProgress` periodically;
  * - send the responses of the streams from `takeReadyStreams` as fast as each client accepts them.
  */
@@ -51,7 +54,7 @@ export class WatchableStore implements WatchHost {
   private readonly victims = new Map<Watcher, EventBatch>();
   private readonly streams = new Set<WatchStream>();
   private ready = new Set<WatchStream>();
-  /** Synced watchers have seen everything up to here. */
+  /** The latest revision that was delivered to the up-to-date (synced) watchers. */
   private seenRevision: number;
 
   constructor(source: WatchSource, limits: Partial<WatchLimits> = {}, bugs: BugSwitches = noBugs) {
@@ -172,15 +175,16 @@ export class WatchableStore implements WatchHost {
     this.seenRevision = revision;
     visitBatches(this.synced, revision, changes, (watcher, batch) => {
       if (!watcher.output.offerEvents(watcher, batch.events, revision)) this.keep(watcher, batch);
-      // Advance a victim too. Its batch is held and must not be read from history again.
+      // Advance the watcher even if its stream was full. Its events are then held in `victims`, and must not
+      // be read from history again.
       this.advancePast(watcher, revision);
     });
   }
 
   /**
-   * Handles the replacement of the store by a snapshot. All synced watchers become unsynced, to read the
-   * skipped revisions from history. Each first advances past the revisions that it had seen, so that their
-   * compaction does not cancel it.
+   * Handles the replacement of the key-value store by a snapshot. All up-to-date watchers become unsynced, so
+   * that they read the skipped revisions from history. Each first advances past the revisions that it has
+   * already seen. Otherwise a compaction of those revisions would cancel it.
    */
   onRestore(): void {
     for (const watcher of this.synced.watchers()) {
@@ -193,7 +197,10 @@ export class WatchableStore implements WatchHost {
 
   // --- catching up
 
-  /** Runs one round: each chosen unsynced watcher catches up, or advances by one batch. */
+  /**
+   * Runs one catch-up round for watchers that lag behind the store. Each watcher in the round either catches
+   * up or advances by one batch of revisions.
+   */
   syncUnsynced(): void {
     if (this.unsynced.size === 0) return;
     const { currentRevision } = this.source;
@@ -215,8 +222,9 @@ export class WatchableStore implements WatchHost {
   }
 
   /**
-   * Picks the next watchers round-robin, and cancels those that need compacted revisions. If such a watcher's
-   * channel is full, it stays unsynced and is canceled in a later round (etcd issue 17529).
+   * Picks the lagging watchers for the next catch-up round, round-robin, and cancels those that need
+   * compacted revisions. If such a watcher's stream is full, it stays unsynced and is canceled in a later
+   * round (etcd issue 17529).
    */
   private choose(): WatcherGroup {
     const chosen = new WatcherGroup();
@@ -250,14 +258,14 @@ export class WatchableStore implements WatchHost {
     return collector.batches;
   }
 
-  /** Retries the delivery of victims' batches, oldest first. */
+  /** Retries delivering the events held for watchers whose stream was full (victims), oldest first. */
   syncVictims(): void {
     if (this.victims.size === 0) return;
     const { currentRevision } = this.source;
     for (const [watcher, batch] of this.victims) {
       if (!watcher.output.offerEvents(watcher, batch.events, watcher.minRevision - 1)) continue;
       this.victims.delete(watcher);
-      // It may have missed changes while it was a victim.
+      // The watcher received no new changes while its stream was full, so it may have to catch up.
       this.enter(watcher.minRevision <= currentRevision ? 'unsynced' : 'synced', watcher);
     }
   }
@@ -265,8 +273,9 @@ export class WatchableStore implements WatchHost {
   // --- progress
 
   /**
-   * The revision up to which all these watchers have all their events, or null if one lags or starts in the
-   * future. The notification must go through the channel, so that it follows the events.
+   * Returns the revision for a progress notification: the one up to which all these watchers have all their
+   * events. Returns null if one of them lags or starts in the future. The caller must queue the notification
+   * behind the events, so that it cannot overtake them.
    */
   progressRevision(watchers: Iterable<Watcher>): number | null {
     const { currentRevision } = this.source;
@@ -334,7 +343,10 @@ class BatchCollector {
     this.revisionsMax = revisionsMax;
   }
 
-  /** Returns false once every watcher's batch is full. */
+  /**
+   * Adds a change to the batch of each watcher that it matches. Returns false once every watcher's batch is
+   * full.
+   */
   add(record: RevisionRecord): boolean {
     const { main } = record.revision;
     let event: WatchEvent | null = null;

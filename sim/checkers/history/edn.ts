@@ -25,10 +25,12 @@ export function asWritten(value: Edn): string {
   return `[${(value as readonly Edn[]).map(asWritten).join(' ')}]`;
 }
 
-/** The arrays that were written as sets. */
+/** The parsed arrays that were sets (`#{...}`) in the file. */
 const sets = new WeakSet<object>();
 
-/** Returns the content of an EDN string, or `identityOf` any other value. */
+/**
+ * Returns the content of an EDN string. For any other value, returns its canonical form (see `identityOf`).
+ */
 export function textOf(value: Edn): string {
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : identityOf(value);
 }
@@ -105,7 +107,10 @@ export function mapsIn(text: string): 'EDN' | 'JSON' | null {
   }
 }
 
-/** Matches an atom. A character literal may be a bracket: `\(`. */
+/**
+ * Matches an atom, such as a number, keyword, symbol or character. A character literal may contain a bracket:
+ * `\(`.
+ */
 const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
 const tag = /#[\w./:$-]*/y;
 /** White space and commas, or a comment. */
@@ -240,7 +245,7 @@ class EdnReader {
     if (!this.isAtEnd()) this.fail(this.endOfText);
   }
 
-  /** Enters a vector or list. */
+  /** Consumes the opening bracket of a vector or list. Returns false if the next token is anything else. */
   open(): boolean {
     const isOpen = [openSquare, openRound].includes(this.skip());
     if (isOpen) this.at++;
@@ -376,7 +381,7 @@ class EdnReader {
 
   /** Parses a tagged value or a set. `#jepsen.history.Op{...}` yields the map without its tag. */
   private tagged(): Edn {
-    // `##Inf`
+    // A symbolic value, such as `##Inf`.
     if (this.text.startsWith('##', this.at)) return this.atom();
     const isBare = this.match(tag) === '#';
     // A regular expression literal has its own escape rules.

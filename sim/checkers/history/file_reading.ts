@@ -45,7 +45,8 @@ interface PendingCall<Input> {
 }
 
 /**
- * The time step between events on the same line. Sums are exact and stay below 1 for up to 16 million events.
+ * Line numbers serve as times, and each further event on the same line adds this fraction. The sums are exact
+ * in floating point, and stay below 1 for up to 16 million events.
  */
 const withinLine = 1 / (1 << 24);
 

@@ -7,8 +7,8 @@
  *     {"process": 3, "type": "invoke", "f": "cas", "value": [1, 2]}
  *
  * `ok` means the operation took effect and the value is its result. `fail` means it had no effect. `info`
- * means the outcome is unknown. The workload is inferred from the verbs (`:f`), using the `workloads` table
- * below.
+ * means the outcome is unknown. An operation's `:f` field, such as `:cas`, is called its verb here. The kind
+ * of test is inferred from the verbs, using the `workloads` table below.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
@@ -28,9 +28,12 @@ import {
 import type { KvInput, KvOperation, KvOutput } from './registers.ts';
 
 interface JepsenRequest {
-  /** `:f`, without its colon. */
+  /** The operation's name: its `:f` field without the colon, such as `read` or `cas`. */
   readonly kind: string;
-  /** Undefined if the key is part of the value, or if there is only one object. */
+  /**
+   * The operation's `:key` field. Undefined if the key is part of the value, or if the test has only one
+   * object.
+   */
   readonly key: Edn | undefined;
   readonly value: Edn;
   /**
@@ -65,7 +68,7 @@ const firstNamed = 1_000_000_000;
 class Events {
   private readonly pairing = new LogPairing<JepsenRequest, Edn>();
   private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
-  /** Processes that have a name in place of a number, as Knossos allows. */
+  /** The numbers assigned to processes that the history identifies by name, as Knossos allows. */
   private readonly named = new Map<string, number>();
   private processes = 0;
   private hasCalls = false;
@@ -83,12 +86,14 @@ class Events {
     if (isCall) this.hasCalls = true;
     const processNumber = process === null ? this.processOf(kind, isCall) : this.numberOf(process, type);
     if (processNumber === null) return;
-    // Example transaction histories may omit the calls.
+    // Hand-written transaction histories may contain only responses. Create the call for such a response
+    // here.
     if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, processNumber, request);
     if (isCall) return;
     const outcome: OperationOutcome<Edn> =
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
-    // This error is the watch's observation, so it counts as a result.
+    // A watch that failed with `:nonmonotonic-watch` did observe something, so record that error as its
+    // result.
     const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
     this.pairing.respond(
       line,
@@ -98,7 +103,10 @@ class Events {
     );
   }
 
-  /** Returns null for a process that is not a client and only logs `:info` events, such as a nemesis. */
+  /**
+   * Returns the number of a process, assigning one to a named process. Returns null for a process that only
+   * logs `:info` events, such as a nemesis, because it is not a client.
+   */
   private numberOf(process: Edn, type: string): number | null {
     if (typeof process === 'number') return process;
     const { named } = this;
@@ -128,7 +136,10 @@ class Events {
   }
 }
 
-/** Extracts the key of transactions on several register groups, such as the 7 in `[7 [[:r :x nil]]]`. */
+/**
+ * Moves the key out of the value for transactions that run on one of several independent groups of registers.
+ * In `[7 [[:r :x nil]]]`, the key is 7.
+ */
 function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
   const partsOf = (value: Edn): readonly [Edn, Edn] => value as unknown as readonly [Edn, Edn];
   const isKeyed = ({ input }: JepsenOperation): boolean =>
@@ -208,7 +219,10 @@ function keywordOf(value: Edn | undefined): string | null {
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
 }
 
-/** Normalizes verbs. Maelstrom's broadcast is an add to a grow-only set, and a final read is a read. */
+/**
+ * Normalizes an operation's name (`:f`). Maelstrom's `broadcast` is an `add` to a grow-only set, and a
+ * `final-read` is a `read`.
+ */
 function kindOf(verb: string): string {
   return verb === 'broadcast' ? 'add' : verb === 'final-read' ? 'read' : verb;
 }
@@ -251,15 +265,18 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
 
 // --- workload detection
 
-/** Maps a set of verbs to the models that can check them. The first model is the default. */
+/**
+ * A kind of Jepsen test, recognized by its operation names (`verbs`, the `:f` values). `models` lists the
+ * models that can check it, and the first is the default.
+ */
 interface Workload {
   readonly verbs: readonly string[];
   readonly models: readonly string[];
-  /** An extra test, for when the verbs alone are ambiguous. */
+  /** A further condition on the history, for workloads that use the same operation names. */
   readonly matches?: (operations: readonly JepsenOperation[]) => boolean;
 }
 
-/** A placeholder model name for all isolation levels. */
+/** A placeholder in `models` that stands for every transaction isolation level. */
 export const isolation = 'isolation';
 
 const workloads: readonly Workload[] = [
@@ -358,7 +375,7 @@ function isOfParts(operations: readonly JepsenOperation[]): boolean {
 function isOfAll(operations: readonly JepsenOperation[]): boolean {
   const isKeyed = operations.every(({ input }) => isTuple(input));
   const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
-  // A pair may be a version and its value.
+  // Do not count a pair as many rows, because it may be one register's `[version value]`.
   const isMany = (value: Edn): boolean => Array.isArray(value) && !(isVector(value) && value.length === 2);
   if (operations.some(({ input }) => input.kind === 'write' && Array.isArray(own(input.value)))) return false;
   return operations.some(
@@ -375,7 +392,10 @@ function isFinal({ input }: JepsenOperation): boolean {
   return input.isFinal === true;
 }
 
-/** If no read is marked final, keeps only the reads that end a process. Logs do not mark final reads. */
+/**
+ * Keeps only the final reads of a history that does not mark them, as test logs do not. A read counts as
+ * final if it is the last operation of its process. A history with marked final reads is returned unchanged.
+ */
 export function withFinalReads(history: JepsenHistory): JepsenHistory {
   if (history.operations.some(isFinal)) return history;
   const last = new Map(history.operations.map((each) => [each.process, each]));
@@ -484,8 +504,8 @@ function changed<Input, Output>(
 }
 
 /**
- * Whether the response carries the written value. As in Knossos and Elle, that value wins, because a client
- * may choose it late. Some responses are only a boolean or nil.
+ * Whether a write's response contains the value that was written, as opposed to only a boolean or nil. As in
+ * Knossos and Elle, that value then overrides the one in the call, because a client may choose it late.
  */
 function reportsValue(called: Edn, response: Edn): boolean {
   return response !== null && (typeof response !== 'boolean' || typeof called === 'boolean');
@@ -527,7 +547,10 @@ function registerInput(line: number, f: string, key: string, value: Edn, mayHave
   };
 }
 
-/** Reports a key's version as its revision. */
+/**
+ * Converts a register operation's response. If it is a `[version value]` pair, the version becomes the
+ * output's revision.
+ */
 function registerOutput({ kind }: KvInput, seen: Edn, mayHaveVersions: boolean): KvOutput {
   const [version, rest] = mayHaveVersions && isVector(seen) ? seen : [];
   if (kind === 'get') {
@@ -594,7 +617,7 @@ class InitialValues {
     if (outcome.status !== 'fail' && isZero(value)) early.writtenNs = Math.min(early.writtenNs, callNs);
   }
 
-  /** For each object, the candidates for "it started at 0", most likely first. */
+  /** Returns, for each object, the possible answers to "did it start at 0?", most likely first. */
   all(): Map<string, readonly boolean[]> {
     return new Map(
       [...this.objects].map(([key, { seen, firstObserverNs, writtenNs, settledNs }]) => {
@@ -616,7 +639,7 @@ function endOf({ returnNs }: Operation<unknown, unknown>): number {
   return returnNs ?? Infinity;
 }
 
-/** Creates an operation that precedes all others. */
+/** Creates a synthetic operation that precedes all others, to set an object's initial value. */
 function setupOperation<Input, Output>(
   place: number,
   input: Input,
@@ -633,7 +656,7 @@ function setupOperation<Input, Output>(
   };
 }
 
-/** For each key, the candidates for "the register started at 0", most likely first. */
+/** Returns, for each key, the possible answers to "did the register start at 0?", most likely first. */
 export function initialValuesOf(registers: readonly KvOperation[]): Map<string, readonly boolean[]> {
   const beginnings = new InitialValues();
   for (const operation of registers) {
@@ -665,7 +688,9 @@ function stepsGiven({ callNs }: ObjectOperation, value: unknown): readonly (read
   throw new HistoryFormatError(Math.floor(callNs), expected, excerpt(asWritten(ednOf(value))));
 }
 
-/** Takes the steps from the response, because a read request may not list any. */
+/**
+ * Replaces a transaction's steps with those in its response, because a read request may not list its steps.
+ */
 function withSteps(call: ObjectOperation): ObjectOperation {
   const { input, outcome } = call;
   const request = input.f === 'read' ? [] : input.value;
@@ -710,7 +735,7 @@ export function withInitialValues(request: readonly ObjectOperation[]): (readonl
   });
 }
 
-/** `:cas [1 2]`, `:read [x 3]` */
+/** Formats a register operation in Jepsen's notation: `:cas [1 2]`, `:read [x 3]`. */
 export function formatRegisterCall(input: KvInput, output: KvOutput | undefined): string {
   const keyed = (value: string): string => (input.key === jepsenRegister ? value : `[${input.key} ${value}]`);
   if (input.kind === 'put') return `:write ${keyed(input.value)}`;
@@ -750,7 +775,10 @@ function stepKindOf(verb: Edn | undefined): TransactionStep['kind'] | undefined 
   return stepKinds.get(keywordOf(verb));
 }
 
-/** Transactions of lists (`:append`) or of registers (`:w`), both with `:r`. Throws HistoryFormatError. */
+/**
+ * Converts a history to transactions on lists (`:append` and `:r` steps) or on registers (`:w` and `:r`
+ * steps). Throws HistoryFormatError.
+ */
 export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
   return operations.map((operation) => {
     const { input, outcome, callNs, returnNs } = operation;
@@ -790,12 +818,18 @@ function isAtom(value: Edn): value is TransactionValue {
   return value === null || typeof value !== 'object';
 }
 
-/** Avoids a copy where possible, because long lists are read many times. */
+/**
+ * Converts an EDN list to transaction values. It returns the same array if possible, because histories
+ * contain many reads of long lists.
+ */
 function listOf(values: readonly Edn[]): readonly TransactionValue[] {
   return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : identityOf(each)));
 }
 
-/** Strings that look like a keyword or a long integer keep their quotes. */
+/**
+ * Matches strings that could be mistaken for a keyword, a quoted string or a long integer. They keep their
+ * quotes when converted to plain data.
+ */
 const ambiguousString = /^[:"]|^-?\d{16,}$/;
 
 /** Converts EDN to plain data. Sets become arrays. Nested sets are sorted so that equal sets stay equal. */
@@ -810,7 +844,10 @@ function plainOf(value: Edn, isWithin = false): unknown {
   return ordered.map((each) => plainOf(each, true));
 }
 
-/** Whether a verb inserts one value. A counter's add does not: its response may be the new count. */
+/**
+ * Whether an operation with this name (`:f`) inserts one value into a collection. A counter's `add` does not
+ * count, because its response may be the new total.
+ */
 function puts(verb: string, model: string): boolean {
   return verb === 'enqueue' || verb === 'push' || (verb === 'add' && model.endsWith('set'));
 }
@@ -850,7 +887,7 @@ export function callsOf(history: JepsenHistory, model: string): ObjectOperation[
   });
 }
 
-/** `:dequeue 3`, `:acquire` */
+/** Formats an operation in Jepsen's notation: `:dequeue 3`, `:acquire`. */
 export function formatCall({ f, value, key }: ObjectCall, output: unknown): string {
   const shown = output ?? value ?? null;
   const formatted = asWritten(ednOf(shown));

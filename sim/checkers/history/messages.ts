@@ -28,7 +28,10 @@ export function counted(count: number, unit: keyof typeof units): StructuredMess
   });
 }
 
-/** A count with thousands separators. If it needs any, the number itself is in the field `value`. */
+/**
+ * Formats a count with thousands separators. A count below 1,000 is returned as a number. A larger one
+ * becomes a message, which also has the original number in its `value` field.
+ */
 export function groupedCount(value: number): number | StructuredMessage {
   if (value < 1000) return value;
   const grouped = msg('phrase/grouped-number', '{digits}', { digits: countText(value) });
@@ -63,12 +66,12 @@ export function joined(items: readonly MessageField[], separator: keyof typeof s
   return separators[separator](joined(items.slice(0, half), separator), joined(items.slice(half), separator));
 }
 
-/** The message of a finding, without the finding's other properties. */
+/** Extracts the message from a violation or similar object, without its other properties. */
 export function summaryOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
   return { messageId, fields, message };
 }
 
-/** 12345 as `12,345`. */
+/** Formats a count with thousands separators: `12,345`. */
 export function countText(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
 }

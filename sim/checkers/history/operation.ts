@@ -20,7 +20,10 @@ export interface Operation<Input, Output> {
   readonly input: Input;
   /** The time of the call. Simulated runs use nanoseconds of virtual time. */
   readonly callNs: number;
-  /** Counts calls and returns together: no two events of a history share (ns, sequence). */
+  /**
+   * Orders events that have the same time. Calls and returns share one counter, so no two events of a history
+   * have the same (ns, sequence).
+   */
   readonly callSequence: number;
   /**
    * Null if no response arrived. For an unknown outcome this is when the client gave up, which does not bound
@@ -49,7 +52,7 @@ export type TransactionValue = string | number | boolean | null;
 /** One read or write within a transaction. */
 export type TransactionStep =
   | { readonly kind: 'append' | 'write'; readonly key: string; readonly value: TransactionValue }
-  /** A list's elements, or what a register held: null before the first write. */
+  /** A read's `value` is a list's elements or a register's content. It is null before the first write. */
   | {
       readonly kind: 'read';
       readonly key: string;
@@ -57,7 +60,8 @@ export type TransactionStep =
     };
 
 /**
- * The output is the steps with their read results. The reads of a transaction without a response are unknown.
+ * A transaction in a history. Its output is its steps with the read results filled in. Without a response,
+ * the results of its reads are unknown.
  */
 export type Transaction = Operation<
   { readonly kind: 'txn'; readonly steps: readonly TransactionStep[] },
@@ -68,7 +72,7 @@ export type Transaction = Operation<
  * A request to an object: a function and its argument (`:f :enqueue, :value 3`). Responses are plain data.
  */
 export interface ObjectCall {
-  /** `read`, `enqueue`, `acquire` */
+  /** The function's name, such as `read`, `enqueue` or `acquire`. */
   readonly f: string;
   /** The function's argument, if it takes one. */
   readonly value?: unknown;
@@ -92,7 +96,7 @@ export const watchWentBack = ':nonmonotonic-watch';
 export interface TextInput {
   readonly kind: 'get' | 'put' | 'append';
   readonly key: string;
-  /** Empty for a get. */
+  /** The string to put or append. Empty for a get. */
   readonly value: string;
 }
 
@@ -103,15 +107,18 @@ export type TextOperation = Operation<TextInput, TextOutput>;
 
 // --- time
 
-/** The calls and returns of some operations in one total order, numbered from 0. */
+/**
+ * The calls and returns of some operations in one total order. An event's position in that order, counted
+ * from 0, is its rank.
+ */
 export interface Timeline {
-  /** Rank of each operation's call, by position in the input. */
+  /** The rank of each operation's call, indexed like the input operations. */
   readonly callRank: Int32Array;
-  /** Rank of the return; `ranks` for an operation that stays open to the end. */
+  /** The rank of each operation's return. It equals `ranks` for an operation that never returns. */
   readonly returnRank: Int32Array;
-  /** Number of calls and returns. */
+  /** The total number of calls and returns. */
   readonly ranks: number;
-  /** Per rank: the operation's position, or its bitwise complement for a return. */
+  /** The event at each rank: `i` for the call of operation i, and `~i` for its return. */
   readonly events: Int32Array;
 }
 
@@ -159,7 +166,8 @@ export class Times {
     const all = Array.from({ length: this.count }, (_, at) => at);
     const calls = sortedBy(all, callNs, callSequence);
     const returns = sortedBy(this.closed, returnNs, returnSequence);
-    // Only imported histories have ties in (ns, sequence). Putting the call first excludes fewer orders.
+    // Only imported histories have ties in (ns, sequence). Put the call first, so that the two operations
+    // count as concurrent.
     const callIsFirst = (call: number, end: number): boolean => {
       const difference = (callNs[call] as number) - (returnNs[end] as number);
       if (difference !== 0) return difference < 0;

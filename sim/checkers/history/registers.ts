@@ -28,7 +28,7 @@ export type Expected = { readonly value: string | null } | { readonly modRevisio
 export type KvOutput =
   | {
       readonly kind: 'get';
-      /** Null when the key is absent. */
+      /** The value that was read, or null if the key is absent. */
       readonly value: string | null;
       readonly modRevision?: number;
       readonly version?: number;

@@ -31,13 +31,16 @@ export const linearizabilityGuarantee = {
     'Every operation on a key appears to take effect at one instant between its call and its response, and all responses are consistent with that order (etcd: KV API guarantees, strict serializability).',
 } as const;
 
-/** Each model has its own inputs and outputs. */
+/**
+ * Formats an operation and its response. The parameters are `any` because each model has its own input and
+ * output types.
+ */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type OperationDescriber = (input: any, output: any) => string;
 
 /**
- * If the budget runs out, the verdict is "unknown", which is not a pass. Explaining a violation has a
- * separate budget of at most the same size.
+ * Options of a linearizability check. If the search budget runs out, the verdict is "unknown", which is not a
+ * pass. Explaining a violation has a separate budget of at most the same size.
  */
 export interface CheckOptions extends Budget {
   /** Formats times in messages. Default: milliseconds of virtual time. */
@@ -52,7 +55,7 @@ export interface CheckOptions extends Budget {
 
 /** The result of `checkAgainstModel`. */
 export interface LinearizabilityReport {
-  /** `unknown` means that the budget ran out. It is not a pass. */
+  /** The result of the check. `unknown` means that the search budget ran out, and is not a pass. */
   readonly verdict: SearchVerdict;
   /** The result for each property that was checked. */
   readonly checks: readonly HistoryCheck[];
@@ -100,7 +103,8 @@ export function checkAgainstModel<State, Input, Output>(
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'> = () => ({}),
 ): LinearizabilityReport {
   const report = checkInRealTime(history, model, options, hintsFor);
-  // In a timeless history the recorded order is only one of many possible interleavings.
+  // If the history has no order across processes (`isTimeless`), the recorded order is only one of many
+  // possible interleavings. So a violation must be confirmed using only each process's own order.
   if (options.isTimeless !== true || report.verdict === 'linearizable') return report;
   return checkInProcessOrder(history, model, options);
 }
@@ -203,7 +207,10 @@ interface Part<Input, Output> {
   steps: number;
 }
 
-/** Steps per operation in the first round, and the factor by which that grows each round. */
+/**
+ * The search budget per operation in the first pass over the partitions, and the factor by which it grows in
+ * each further pass.
+ */
 const firstSharePerOperation = 64;
 const growth = 8;
 

@@ -36,13 +36,22 @@ export interface Explanation extends StructuredMessage {
   readonly prefix: readonly number[];
   /** Operations that contradict each other regardless of the rest. The culprit comes last. */
   readonly contradiction: readonly number[];
-  /** Relaxed writes whose value an operation in the contradiction observed. */
+  /**
+   * The writes that the contradiction does not need, but whose value one of its operations observed. They are
+   * treated as if they may have taken effect at any time after their call, or never.
+   */
   readonly possible: readonly number[];
   /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
   readonly smallest: boolean;
-  /** The positions excluded for the culprit, in one valid order of the other operations. */
+  /**
+   * Each position at which the culprit could go in one valid order of the other operations, with the reason
+   * why it cannot.
+   */
   readonly positions: readonly ExcludedPosition[];
-  /** Real time within the contradiction: the first had returned before the second was called. */
+  /**
+   * The real-time order among the contradicting operations: operation `before` returned before operation
+   * `after` was called.
+   */
   readonly edges: readonly { readonly before: number; readonly after: number }[];
 }
 
@@ -102,8 +111,8 @@ export function explain<State, Input, Output>(
 }
 
 /**
- * Returns the relaxed operations worth listing: those that the displayed order needs, or that wrote an
- * observed value.
+ * Returns the operations outside the contradiction that the explanation should still list: those that the
+ * displayed order needs, and those that wrote an observed value.
  */
 function possibleOnes<State, Input, Output>(
   { model, operations: all }: Partition<State, Input, Output>,
@@ -167,7 +176,10 @@ function contradictionLines<State, Input, Output>(
   ];
 }
 
-/** The key is empty if the history has only one object. */
+/**
+ * Returns the phrase " on KEY" for a message. It is empty if the key is empty, as it is when the history has
+ * only one object.
+ */
 function onKey(key: string): MessageField {
   return key === '' ? '' : msg('history/on-key', ' on {key}', { key });
 }
@@ -209,8 +221,8 @@ function positionLines(positions: readonly ExcludedPosition[], orders: number | 
 }
 
 /**
- * The largest contradiction for which edges are computed. Thousands of operations would yield millions of
- * edges.
+ * The maximum number of operations in a contradiction for which the real-time `edges` are computed. Thousands
+ * of operations would yield millions of edges.
  */
 const drawnMax = 200;
 
@@ -228,7 +240,10 @@ function edgesWithin<Input, Output>(
 
 export interface HeadlineContext<State, Input, Output> {
   readonly culprit: Operation<Input, Output>;
-  /** All operations on the key that may have had an effect, and those that certainly had none. */
+  /**
+   * `operations` are all operations on the key that may have had an effect. `refused` are those that failed
+   * and certainly had none.
+   */
   readonly operations: readonly Operation<Input, Output>[];
   readonly refused: readonly Operation<Input, Output>[];
   /** The culprit and those it contradicts. */
@@ -242,14 +257,20 @@ export interface ExplanationHints<State, Input, Output> {
   readonly refused?: readonly Operation<Input, Output>[];
   /** Summarizes the violation in one line. Return null to use the generic summary. */
   readonly headline?: (context: HeadlineContext<State, Input, Output>) => StructuredMessage | null;
-  /** Whether an open operation could explain a value that one of the `held` operations observed. */
+  /**
+   * Whether `open`, an operation without a response, could have written a value that one of the contradicting
+   * (`held`) operations observed.
+   */
   readonly couldExplain?: (
     open: Operation<Input, Output>,
     held: readonly Operation<Input, Output>[],
   ) => boolean;
 }
 
-/** Takes less than a second. */
+/**
+ * The cap on the violation search's cost when sizing the explanation's budget. This many steps take less than
+ * a second.
+ */
 const verdictStepsMax = 2_000_000;
 
 /** The search steps left for an explanation. When they run out, the best result so far is used. */
@@ -321,11 +342,17 @@ interface Prefix<Input, Output> {
   readonly explained: number | null;
   /** The next operation to return, which cannot be linearized. */
   readonly culprit: Operation<Input, Output>;
-  /** What had been called when the culprit returned; those still pending then are unknown. */
+  /**
+   * The operations that had been called when the culprit returned. Those that were still pending then have an
+   * unknown outcome.
+   */
   readonly operations: readonly Operation<Input, Output>[];
 }
 
-/** The longest prefix, by time of return, that is linearizable, of a partition that is not. */
+/**
+ * Finds the longest linearizable prefix, by time of return, of a partition that is not linearizable as a
+ * whole.
+ */
 function longestPrefix<State, Input, Output>(
   partition: Partition<State, Input, Output>,
   budget: StepBudget,
@@ -366,8 +393,8 @@ interface SmallestSubHistory<Input, Output> {
 }
 
 /**
- * Relaxes operations while the contradiction remains: first in large chunks, then in smaller ones, then one
- * by one.
+ * Minimizes a contradiction by relaxing operations (ignoring their responses and return times) for as long as
+ * it remains. It tries large chunks of operations first, then smaller ones, then single operations.
  */
 function smallestSubHistory<State, Input, Output>(
   partition: Partition<State, Input, Output>,
@@ -521,7 +548,10 @@ function clashAt<State, Input, Output>(
 const ordersMax = 1000;
 const operationsMax = 10;
 
-/** How many orders explain the operations, open ones used or not; null if there are too many to count. */
+/**
+ * Counts the valid linearizations of these operations. Operations without a response may be included or left
+ * out. Returns null if there are too many to count.
+ */
 function countOrders<State, Input, Output>(
   model: FullModel<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
@@ -555,7 +585,7 @@ export class OperationFormatter<State, Input, Output> {
     this.time = time;
   }
 
-  /** `get(x) = "2" by client 3` */
+  /** Formats an operation with its result and client: `get(x) = "2" by client 3`. */
   name({ input, outcome, process, client }: Operation<Input, Output>): StructuredMessage {
     const call = this.model.describe(input, outcome.status === 'ok' ? outcome.output : undefined);
     return msg('history/operation', '{call} by {client}', {
@@ -568,7 +598,10 @@ export class OperationFormatter<State, Input, Output> {
     return this.model.describeState(state);
   }
 
-  /** `get(x) = "2" by client 3, from 300 ms to 310 ms` */
+  /**
+   * Formats an operation with its result, client and times: `get(x) = "2" by client 3, from 300 ms to 310
+   * ms`.
+   */
   withTimes(operation: Operation<Input, Output>): StructuredMessage {
     const { callNs, returnNs, outcome } = operation;
     const name = this.name(operation);
@@ -592,7 +625,7 @@ export class OperationFormatter<State, Input, Output> {
         });
   }
 
-  /** `from 300 ms to 310 ms` */
+  /** Formats an operation's interval: `from 300 ms to 310 ms`. */
   span({ callNs, returnNs }: Operation<Input, Output>): StructuredMessage {
     return returnNs === null
       ? msg('history/open-interval', 'from {time} on', { time: this.time(callNs) })

@@ -161,7 +161,10 @@ function isCalledBefore(a: KvOperation, b: KvOperation): boolean {
   return (a.callNs - b.callNs || a.callSequence - b.callSequence) < 0;
 }
 
-/** The backtracking budget of one key: an initial number of steps, plus some for each operation. */
+/**
+ * The backtracking budget for one key in `CallOrder`: an initial number of steps, plus some more for each
+ * operation.
+ */
 const detours = { first: 256, perOperation: 4 } as const;
 
 /**
@@ -174,7 +177,7 @@ const detours = { first: 256, perOperation: 4 } as const;
  *     c                    get = 1 |--|        b a c
  */
 class CallOrder {
-  /** Positions in the history. */
+  /** The operations linearized so far, in order, as indexes into the history. */
   readonly placed: number[] = [];
   /** Unplaced operations in call order. The first `tried` have already failed as the next operation. */
   private readonly waiting: number[] = [];
@@ -249,7 +252,10 @@ class CallOrder {
 
 // --- the general case
 
-/** A key without mod revision comparisons is a plain register, which has a faster checker. */
+/**
+ * Checks one key with the faster register checker. Returns null if an operation compares mod revisions,
+ * because the key is then not a plain register.
+ */
 const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
   const [register] = registersOf(operations)?.values() ?? [];
   return register === undefined ? null : checkRegister(register, budget);
@@ -324,7 +330,10 @@ export function kvWrites({ kind }: KvInput, output: KvOutput | undefined): boole
   return kind !== 'get';
 }
 
-/** Null when the mod revision compared with is not known. */
+/**
+ * Whether a compare-and-swap's condition holds in this state. Returns null if that depends on a mod revision
+ * that is unknown.
+ */
 function compare(
   state: KeyState,
   expected: (KvInput & { kind: 'compareAndSwap' })['expected'],
@@ -449,14 +458,17 @@ function found({ input, outcome }: KvOperation): { value: string | null; equal: 
   return value === undefined ? null : { value, equal: output.succeeded };
 }
 
-/** The value that an operation sets (null: absent), undefined if it sets none. */
+/** Returns the value that an operation writes: null for a delete, and undefined if it writes nothing. */
 function valueSet({ input, outcome }: KvOperation): string | null | undefined {
   if (!kvWrites(input, outcome.status === 'ok' ? outcome.output : undefined)) return undefined;
   if (input.kind === 'get') return undefined;
   return input.kind === 'delete' ? null : input.value;
 }
 
-/** Whether an open operation could have written a value that one of the `held` operations observed. */
+/**
+ * Whether `open`, an operation without a response, could have written a value that one of the contradicting
+ * (`held`) operations observed.
+ */
 function couldExplain(open: KvOperation, held: readonly KvOperation[]): boolean {
   const value = valueSet(open);
   return (
@@ -680,7 +692,10 @@ class RevisionCheck {
     if (areVersions) this.versionsCount();
   }
 
-  /** A version counts the writes of its key. */
+  /**
+   * Checks that no response reports a version greater than the number of writes to its key that had been
+   * called by then.
+   */
   private versionsCount(): void {
     const { history } = this;
     let writes = 0;

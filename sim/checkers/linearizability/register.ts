@@ -27,7 +27,7 @@ export interface RegisterOperations {
   readonly valueCount: number;
   readonly condition: Uint8Array;
   readonly conditionValue: Int32Array;
-  /** `noValue` if the operation changes nothing. */
+  /** The value that each operation writes, or `noValue` if it changes nothing. */
   readonly set: Int32Array;
   /** 1 for operations that may take effect at any time after their call, or never. */
   readonly open: Uint8Array;
@@ -178,21 +178,33 @@ function emptyRegister(count: number, valueCount: number): Register {
   };
 }
 
-/** Represents any value that no future operation mentions. */
+/**
+ * A placeholder for any value that no later operation mentions. The search need not distinguish between such
+ * values.
+ */
 export const anyOther = -1;
 
-/** Interchangeable open operations: they have the same condition and write the same value. */
+/**
+ * A class of interchangeable writes without a response (open operations). They all have the same condition
+ * and write the same value.
+ */
 export interface OpenClass {
   readonly condition: number;
   readonly conditionValue: number;
   /** The value written, or `anyOther` once no future operation mentions it. */
   readonly set: number;
   readonly birth: number;
-  /** After this rank, no operation can observe whether a member of the class took effect. */
+  /**
+   * The last timeline position (rank) at which any operation can observe whether a write of this class took
+   * effect.
+   */
   readonly death: number;
-  /** The class that inherits the unused members at `death`. It writes `anyOther`. -1 for none. */
+  /**
+   * The class to which this class's unused writes move after `death`, or -1 if none. It has the same
+   * condition but writes `anyOther`.
+   */
   heir: number;
-  /** Index of the counter in a configuration. */
+  /** The index, within a search configuration, of the counter of this class's used writes. */
   column: number;
 }
 
@@ -200,19 +212,27 @@ export interface OpenClass {
  * Facts about a register's history that are computed before the search. Ranks are positions in the timeline.
  */
 export interface RegisterPlan {
-  /** Bit of each closed operation while it is pending. */
+  /**
+   * Per completed operation: the index of the bit that represents it in a search configuration between its
+   * call and its return.
+   */
   readonly slot: Int32Array;
   readonly slotCount: number;
-  /** Equal for operations with the same condition and effect. */
+  /** Per operation: a number that is equal for operations with the same condition and effect. */
   readonly kindOf: Int32Array;
-  /** For each write, the rank of the last call before its return that must observe its value. -1 for none. */
+  /**
+   * Per write: among the operations that must observe its value and are called before it returns, the rank of
+   * the last call. -1 if there is none.
+   */
   readonly wantedUntil: Int32Array;
-  /** Last rank at which an operation that names the value is pending; -1 if none ever does. */
+  /** Per value: the last rank at which a pending operation mentions it, or -1 if none ever does. */
   readonly lastNamed: Int32Array;
   /** The last rank at which any "not equal" operation is pending. */
   readonly lastNotEqual: number;
   readonly classes: readonly OpenClass[];
-  /** Class of each open operation, -1 if it can't matter. */
+  /**
+   * Per operation without a response: the index of its class, or -1 if no operation could observe its effect.
+   */
   readonly classOf: Int32Array;
   readonly columns: number;
   /**
@@ -294,7 +314,8 @@ function lastNamedRanks(
     if (rank > (lastNamed[value] as number)) lastNamed[value] = rank;
     if (condition[i] === Condition.notEqual && rank > lastNotEqual) lastNotEqual = rank;
   }
-  // An open swap's expected value matters for as long as the value it writes matters.
+  // A compare-and-swap without a response keeps its expected value relevant for as long as the value that it
+  // writes is relevant.
   for (let changed = true; changed;) {
     changed = false;
     for (const i of openSwaps) {
@@ -351,7 +372,8 @@ function classify(
 }
 
 /**
- * Assigns columns by interval colouring: classes with disjoint lifetimes share one. Returns the column count.
+ * Assigns each class a counter column by interval colouring, so that classes with disjoint lifetimes share a
+ * column. Returns the number of columns.
  */
 function colour(classes: readonly OpenClass[]): number {
   const deathOfColumn: number[] = [];
@@ -380,7 +402,8 @@ function assignSlots(
 }
 
 /**
- * One change of the register: a closed operation's position, or the complement of an open operation's class.
+ * One write that the search applied. `change` is the index of a completed operation, or `~n` for some
+ * operation of class n that has no response.
  */
 export interface Change {
   readonly change: number;
@@ -389,8 +412,9 @@ export interface Change {
 }
 
 /**
- * Expands a search's path of changes into a full linearization, and verifies it. Each read goes where the
- * value first matches. Writes that are not on the path go, unobserved, right before another change.
+ * Expands the sequence of writes that the search found into a full linearization, and verifies it. Each read
+ * is placed where the register first has its value. A write that is not in the sequence is placed right
+ * before another write, where no read observes it.
  */
 export function orderOf(register: Register, plan: RegisterPlan, path: readonly Change[]): number[] {
   return proven(register, new Witness(register, plan, path).build());
@@ -496,7 +520,8 @@ class Witness {
 }
 
 /**
- * Why an order doesn't explain a register's history, or null if it does: O(n), and independent of any search.
+ * Verifies a linearization in O(n) time, independently of the search. Returns the reason why it is invalid,
+ * or null if it is valid.
  */
 export function refute({ operations, timeline }: Register, order: readonly number[]): string | null {
   const { count, condition, conditionValue, set, open } = operations;

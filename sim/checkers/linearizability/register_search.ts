@@ -71,9 +71,9 @@ export function searchRegister(register: Register, budget: Budget): SearchResult
 }
 
 /**
- * When a narrow beam dies, the cause is often local. A second search starts shortly before that point from
- * every possible value. If it also dies, the violation is certain. These constants set its length (events per
- * pending operation) and its beam width.
+ * When a narrow beam runs out of configurations, the cause is often local. So a second search starts shortly
+ * before that point, from every possible value. If it also runs out, the violation is certain. These
+ * constants set its length (in events per pending operation) and its beam width.
  */
 const windowPerPending = 4;
 const windowWidth = 2048;
@@ -97,7 +97,7 @@ interface Stage {
   readonly rank: number;
   readonly rows: Int32Array;
   readonly pending: readonly number[];
-  /** Each open class, with the number of its operations called so far. */
+  /** Each class of writes without a response, with the number of its operations called so far. */
   readonly open: readonly (readonly [number, number])[];
   readonly nextClassDeath: number;
   readonly nextValueEnd: number;
@@ -105,15 +105,15 @@ interface Stage {
 }
 
 /**
- * How many rows one return may generate per kept row before the rest is pruned: in the first attempt, and in
- * later ones.
+ * How many new configurations one return event may generate per kept configuration before the rest are
+ * pruned. The first limit applies in the first attempt, and the second in later attempts.
  */
 const firstGrowthMax = 2;
 const growthMax = 16;
 
 /**
- * The score penalty for using up an open write, measured in satisfied reads. It is high because an open write
- * stays usable indefinitely.
+ * The score penalty for using up a write without a response, in units of one satisfied read. It is high
+ * because such a write would otherwise stay usable indefinitely.
  */
 const openCost = 8;
 
@@ -132,7 +132,10 @@ class RegisterSearch {
   private nextValueEnd = 0;
   private derived = 0;
   private expansions = 0;
-  /** For each kind of operation, the last expansion that tried one. */
+  /**
+   * For each group of identical operations (`plan.kindOf`): the number of the last expansion that tried one
+   * of them. An expansion tries only one per group.
+   */
   private readonly triedAt: Int32Array;
   private width: number;
   private growthMax = growthMax;
@@ -225,7 +228,7 @@ class RegisterSearch {
       if (rows[base + valueAt] !== removed) current.insert(rows, base);
   }
 
-  /** False if the budget ran out. */
+  /** Processes the call or return at the current position. Returns false if the budget ran out. */
   private onEvent(meter: Meter): boolean {
     const event = this.timeline.events[this.position.rank] as number;
     if (event < 0) return this.onReturn(~event, meter);
@@ -234,8 +237,8 @@ class RegisterSearch {
   }
 
   /**
-   * Starts with one configuration per value. Pending operations are marked done but remain usable, so these
-   * configurations dominate all that are really reachable.
+   * Initializes the search with one configuration per value. Pending operations are marked as done but can
+   * still be applied, so these configurations allow everything that any really reachable configuration would.
    */
   private begin(values: readonly number[]): void {
     const { scratch, position } = this;
@@ -309,8 +312,8 @@ class RegisterSearch {
   }
 
   /**
-   * Rewards satisfied reads and penalizes used writes that later operations need. The weights were tuned with
-   * 10 to 50 clients and 2 to 100 values.
+   * Scores a configuration for beam pruning. It rewards satisfied reads, and penalizes having used writes
+   * that later operations need. The weights were tuned with 10 to 50 clients and 2 to 100 values.
    */
   private scoreOf(row: number): number {
     const { position, operations, plan, current } = this;
@@ -329,8 +332,9 @@ class RegisterSearch {
   }
 
   /**
-   * Whether the returning operation still needs expansion: it is not done, or it is an unobserved write that
-   * could still be observed.
+   * Whether the search must explore further from this configuration before `operation` returns. It must if
+   * the operation has not taken effect yet, or if it is a write that was assumed to be overwritten unobserved
+   * but could still be observed.
    */
   private mustExpand(rows: Int32Array, base: number, operation: number): boolean {
     if (!this.position.isDone(rows, base, operation)) return true;
@@ -512,8 +516,8 @@ class RegisterSearch {
   }
 
   /**
-   * Marks pending blind writes as done. They may have happened just before this change, if its condition
-   * allows that.
+   * Marks pending unconditional writes as done. They may have happened just before this change and been
+   * overwritten unobserved, if the change's condition allows that.
    */
   private hideWrites(row: Int32Array, change: number): void {
     const { condition, conditionValue, set } = this.operations;
@@ -535,17 +539,24 @@ class SearchPosition {
   readonly operations: RegisterOperations;
   readonly plan: RegisterPlan;
   rank = 0;
-  /** Closed operations between call and return, in the order of their returns. */
+  /**
+   * The completed operations whose call, but not yet return, the search has passed. They are sorted by
+   * return.
+   */
   readonly pending: number[] = [];
   /**
-   * Indexes of `pending`. `byValue` lists the operations that write or must observe each value. `unnamed`
-   * lists those that require no specific value. `blind` is a bit set of the unconditional writes.
+   * Lookup structures over `pending`:
+   *
+   * - `byValue` lists the operations that write or must observe each value.
+   * - `unnamed` lists those that require no specific value.
+   * - `blind` is a bit set of the unconditional writes.
    */
   private readonly byValue: (number[] | null)[];
   readonly unnamed: number[] = [];
   private readonly blind: Int32Array;
   /**
-   * Classes of open operations that were called and can still matter, and how many were called of each class.
+   * `openClasses` lists the classes of writes without a response that have been called and can still be
+   * observed. `openCalled` counts the calls so far per class.
    */
   readonly openClasses: number[] = [];
   readonly openCalled: Int32Array;
@@ -592,7 +603,7 @@ class SearchPosition {
     for (const [number, called] of open) this.countOpen(number, called);
   }
 
-  /** Marks the events in this range of ranks as future events. */
+  /** Adds the calls in this range of ranks to the lookahead tables, `nextWriter` and `nextSeen`. */
   private foreseeAll(first: number, last: number): void {
     for (let rank = last; rank >= first; rank--) {
       const operation = this.events[rank] as number;
@@ -600,7 +611,7 @@ class SearchPosition {
     }
   }
 
-  /** Registers a future call. Must be called in reverse call order. */
+  /** Adds a future call to the lookahead tables. Calls must be added in reverse order. */
   private foresee(operation: number, callRank: number, returnRank: number): void {
     const { condition, conditionValue, set, open } = this.operations;
     const [seen, written] = [conditionValue[operation] as number, set[operation] as number];
@@ -658,7 +669,10 @@ class SearchPosition {
     return (value === anyOther ? null : this.byValue[value]) ?? noOperations;
   }
 
-  /** Records the call of an open operation. If its class has already died, it counts for the heir. */
+  /**
+   * Records the call of a write without a response. If its class's value can no longer be observed, it is
+   * counted in the class that took over (`heir`).
+   */
   callOpen(operation: number): void {
     this.pass(operation);
     let number = this.plan.classOf[operation] as number;
@@ -673,7 +687,10 @@ class SearchPosition {
     bump(this.openCalled, number, by);
   }
 
-  /** Ends a class and moves its count to the heir, if the heir is still alive. Returns the heir, or -1. */
+  /**
+   * Retires a class whose value can no longer be observed, and adds its call count to its `heir` class if
+   * that is still active. Returns the heir, or -1.
+   */
   endOpenClass(number: number): number {
     const at = this.openClasses.indexOf(number);
     if (at >= 0) this.openClasses.splice(at, 1);
@@ -729,7 +746,7 @@ class SearchPosition {
     return spent < (this.openCalled[number] as number);
   }
 
-  /** Offset in a row of the count of spent operations of a class. */
+  /** Returns the offset, within a configuration's row, of the counter of this class's used writes. */
   counterOf(number: number): number {
     return this.countersAt + (this.plan.classes[number] as OpenClass).column;
   }
@@ -786,12 +803,14 @@ class SearchPosition {
 
   // --- bits of pending operations
 
-  /** The operation has taken effect, possibly unobserved. */
+  /** Whether the operation has taken effect in this configuration, possibly without being observed. */
   isDone(rows: Int32Array, base: number, operation: number): boolean {
     return this.hasBit(rows, base + masksAt, operation);
   }
 
-  /** The operation's effect was applied explicitly and cannot be applied again. */
+  /**
+   * Whether this configuration applied the operation's write explicitly, so that it cannot be applied again.
+   */
   isUsed(rows: Int32Array, base: number, operation: number): boolean {
     return this.hasBit(rows, base + this.usedAt, operation);
   }
@@ -868,7 +887,7 @@ class Configurations {
   readonly stride: number;
   readonly words: number;
   rows: Int32Array;
-  /** Rows in use, removed ones included. */
+  /** The number of rows in use, including those marked as removed. */
   count = 0;
   comparisons = 0;
   private readonly heads: Int32Array;
@@ -878,7 +897,7 @@ class Configurations {
     this.words = words;
     this.stride = masksAt + 2 * words + columns;
     this.rows = new Int32Array(initialRows * this.stride);
-    // Values from -1 (`anyOther`) up.
+    // One list head per value, plus one for `anyOther` (-1). The index is the value plus 1.
     this.heads = new Int32Array(valueCount + 1).fill(-1);
   }
 
@@ -903,8 +922,8 @@ class Configurations {
   }
 
   /**
-   * Copies a row in unless one in the set covers it; drops those that it covers. Returns the row's number, or
-   * -1.
+   * Adds a configuration unless one in the set dominates it, and removes those that it dominates. Returns its
+   * row number, or -1 if it was not added.
    */
   insert(from: Int32Array, fromBase: number): number {
     const value = from[fromBase] as number;
@@ -949,7 +968,8 @@ class Configurations {
     if (base + this.stride > this.rows.length) {
       const grown = new Int32Array(this.rows.length * 2);
       grown.set(this.rows);
-      // `from` may be this very array: it stays valid, its rows don't move.
+      // `from` may be the old `this.rows`. That is safe, because the old array stays readable after it is
+      // replaced.
       this.rows = grown;
     }
     if (row >= this.nextRow.length) {

@@ -19,13 +19,15 @@ export interface HistoryCheck extends Property {
 /** Formats the time of an event in a history. */
 export type TimeText = (ns: number) => StructuredMessage;
 
-/** A time rounded down to microseconds: `286.5 ms` below one second, and `16.804524 s` from there on. */
+/**
+ * Formats a virtual time, rounded down to microseconds: `286.5 ms` below one second, and `16.804524 s` above.
+ */
 export const virtualTime: TimeText = (ns) =>
   ns < 1e9
     ? msg('time/milliseconds', '{ms} ms', { ms: Math.floor(ns / 1000) / 1000 })
     : msg('time/seconds', '{atNs}', { atNs: ns });
 
-/** For histories whose times are line numbers of a log. */
+/** Formats a time as `line 12`, for histories whose times are the line numbers of a log. */
 export const lineOfLog: TimeText = (ns) => msg('time/log-line', 'line {line}', { line: Math.floor(ns) });
 
 /** Formats an interval: `from 300 ms to 310 ms`, or `at 300 ms` if both ends format the same. */
@@ -36,7 +38,7 @@ export function spanText(time: TimeText, fromNs: number, toNs: number): Structur
     : msg('history/interval', 'from {from} to {to}', { from, to });
 }
 
-/** `once`, `12,345 times` */
+/** Formats a number of occurrences: `once`, `12,345 times`. */
 export function timesText(count: number): string {
   return count === 1 ? 'once' : `${countText(count)} times`;
 }

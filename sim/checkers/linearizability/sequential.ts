@@ -65,12 +65,12 @@ interface Item<Input, Output> {
   readonly process: number;
   /** The number of completed operations that precede it in its process. */
   readonly at: number;
-  /** Its bit in `used`. 0 for a completed operation. */
+  /** For an operation without a response, its bit in `Configuration.used`. 0 for a completed operation. */
   readonly bit: bigint;
 }
 
 interface Configuration<State> {
-  /** Indexed by partition. */
+  /** The state of each object, indexed by partition. */
   readonly states: readonly Possible<State>[];
   /** The number of completed operations placed: per process (`done`) and in total (`placed`). */
   readonly done: readonly number[];
@@ -117,7 +117,10 @@ class Search<State, Input, Output> {
     return { verdict: 'violation', order: [], violations: [this.violationAt(furthest, time)] };
   }
 
-  /** The next operation of each process, sorted by call, which is usually the right order. */
+  /**
+   * Returns the next unplaced operation of each process. They are sorted by call time, which is usually the
+   * right order to try them in.
+   */
   private dueIn({ done }: Configuration<State>): Item<Input, Output>[] {
     return this.completed.flatMap((own, process) => own[done[process] as number] ?? []).sort(byCall);
   }

@@ -19,7 +19,10 @@ import { Condition, noValue, proven, type Register, type RegisterOperations } fr
 
 const none = -1;
 
-/** Returns null if a value was written twice or the fast path cannot decide. */
+/**
+ * Checks a register's history without a search. Returns null if a value was written twice, or if this method
+ * cannot decide for another reason.
+ */
 export function checkUniqueWrites(register: Register): SearchResult | null {
   const { operations, timeline } = register;
   const values = valuesOf(operations, timeline);
@@ -36,7 +39,10 @@ interface Values {
   /** Per value: the operation that wrote it, and the swap that replaced it. -1 for none. */
   readonly writer: Int32Array;
   readonly swap: Int32Array;
-  /** Per value its readers, linked by `nextReader`. */
+  /**
+   * The reads of each value, as a linked list. `reader` holds each value's first read, and `nextReader` each
+   * read's successor.
+   */
   readonly reader: Int32Array;
   readonly nextReader: Int32Array;
   /** True if two successful swaps found the same value, which is a violation. */
@@ -78,7 +84,8 @@ function valuesOf(
       reader[value] = i;
     }
   }
-  // An open swap counts only if its value was observed. Its expected value must then have been present too.
+  // A compare-and-swap without a response took effect only if its value was observed. The value that it
+  // expected must then have been present too, so follow the chain of such swaps backwards.
   for (let value = 0; value < valueCount; value++) {
     for (let at = value; reader[at] !== none || swap[at] !== none;) {
       const i = writer[at] as number;
@@ -151,11 +158,15 @@ class Blocks {
     return isRight;
   }
 
-  /** The last call in the current group of freely reorderable operations. */
+  /**
+   * The latest call among the operations visited so far, including the current group of reads of one value,
+   * which may be in any order.
+   */
   private pendingCall = none;
 
   /**
-   * Visits a block's operations in order. `isLast` marks the end of a group of freely reorderable operations.
+   * Visits a block's operations in order: each write, then the reads of its value. Those reads may be in any
+   * order among themselves, and `isLast` marks the last operation of such a group.
    */
   private visit(first: number, visitor: (operation: number, isLast: boolean, value: number) => void): void {
     const { writer, swap, reader, nextReader } = this.values;
@@ -181,7 +192,8 @@ class Blocks {
       if ((firstReturn[long[at] as number] as number) < (lastCall[long[at - 1] as number] as number))
         return false;
     }
-    // A short block goes at its last call, or after the long block that contains that call.
+    // A block is long if its first return precedes its last call, and short otherwise. Place a short block at
+    // its last call, or after the long block that contains that call.
     const place = Float64Array.from(firstReturn);
     const short = blocks.filter((at) => !isLong(at));
     short.sort((a, b) => (lastCall[a] as number) - (lastCall[b] as number));
@@ -207,8 +219,8 @@ class Blocks {
 }
 
 /**
- * Inserts each failed compare at the first position that real time and the values allow. Returns null if one
- * has none.
+ * Inserts each failed compare-and-swap into `order`, at the first position that real time and the register's
+ * values allow. Returns null if one of them has no such position.
  */
 function withCompares(operations: RegisterOperations, timeline: Timeline, order: number[]): number[] | null {
   const { count, condition } = operations;
@@ -235,7 +247,8 @@ function withCompares(operations: RegisterOperations, timeline: Timeline, order:
 }
 
 /**
- * Position `n` follows the first n operations of the order. Returns false if a compare has no valid position.
+ * Stores a position for each failed compare-and-swap in `placeOf`. Position n follows the first n operations
+ * of `order`. Returns false if one of them has no valid position.
  */
 function placeCompares(
   { condition, conditionValue, set }: RegisterOperations,

@@ -23,7 +23,10 @@ import {
 
 const none = -1;
 
-/** One operation as the search sees it. An open one may take effect at any time after its call, or never. */
+/**
+ * One operation as the search sees it. `open` is true if it got no response, so that it may take effect at
+ * any time after its call, or never.
+ */
 interface Candidate<Input, Output> {
   readonly input: Input;
   readonly output: Output | undefined;
@@ -36,17 +39,26 @@ interface InternedState<State> {
   readonly next: InternedState<State> | null;
 }
 
-/** Open operations are stored separately and tried last, because most of them never matter. */
+/**
+ * The depth-first search for a linearization. Operations without a response (open operations) are stored
+ * separately and tried last, because most of them never matter.
+ */
 class Search<State, Input, Output> {
   private readonly model: FullModel<State, Input, Output>;
   private readonly candidates: readonly Candidate<Input, Output>[];
   private readonly timeline: Timeline;
-  /** Ranks of closed operations' events, linked; `ranks` is the sentinel at both ends. */
+  /**
+   * A doubly linked list of the calls and returns of completed operations, indexed by timeline position
+   * (rank). The index `ranks` is the sentinel at both ends.
+   */
   private readonly next: Int32Array;
   private readonly previous: Int32Array;
-  /** Open operations in order of their calls. */
+  /** The operations without a response, in the order of their calls. */
   private readonly open: number[] = [];
-  /** Bit of each operation: closed ones by call, then open ones by call. */
+  /**
+   * Each operation's bit in the `linearized` set. Completed operations come first, then those without a
+   * response, each in call order.
+   */
   private readonly bit: Int32Array;
   private readonly linearized: Int32Array;
   private readonly closedWords: number;
@@ -104,7 +116,8 @@ class Search<State, Input, Output> {
     const end = timeline.ranks;
     let state = model.initial;
     let steps = 0;
-    // Where to look next: a rank in the list, or once a return is reached, a position in `open`.
+    // The next candidate to try. `at` is a position in the event list. Once it reaches a return, `openAt`
+    // iterates over the operations without a response instead.
     let at = this.next[end] as number;
     let openAt = none;
     while (this.closedLeft > 0) {
@@ -151,9 +164,9 @@ class Search<State, Input, Output> {
   }
 
   /**
-   * Whether this operation immediately overwrites the open operation placed last, so that the state would be
-   * the same without it. The search tries that order anyway. Without this rule, n open writes give 2^n paths
-   * to the same state.
+   * Whether this operation overwrites the operation placed just before it, and that one has no response. The
+   * state would then be the same without that operation, and the search tries that order anyway. Without this
+   * pruning, n writes without a response give 2^n paths to the same state.
    */
   private hidesLast(input: Input, output: Output | undefined, stepped: State): boolean {
     const last = this.order.at(-1);
@@ -172,7 +185,10 @@ class Search<State, Input, Output> {
     return none;
   }
 
-  /** The first return in the list; there is one while closed operations are left. */
+  /**
+   * Returns the first return event in the list. One exists as long as some completed operation is not yet
+   * linearized.
+   */
   private firstReturn(): number {
     let at = this.next[this.timeline.ranks] as number;
     while ((this.timeline.events[at] as number) >= 0) at = this.next[at] as number;
@@ -239,7 +255,10 @@ class Search<State, Input, Output> {
     this.closedLeft++;
   }
 
-  /** Puts a lifted event back: its own links still name its neighbours (Knuth's dancing links). */
+  /**
+   * Reinserts an event that `lift` removed from the list. The event's own links still point at its neighbours
+   * (Knuth's dancing links).
+   */
   private lower(rank: number): void {
     this.next[this.previous[rank] as number] = rank;
     this.previous[this.next[rank] as number] = rank;
@@ -275,7 +294,10 @@ class SearchMemo {
   private buckets = new Int32Array(initialBuckets);
   entries = 0;
 
-  /** Adds (state, set[from, to) with `from` full words before it); false if it was there. */
+  /**
+   * Records a configuration, and returns false if it was already recorded. Its set of linearized operations
+   * is `from` words of all ones, followed by the words of `set` in [from, to).
+   */
   add(state: number, set: Int32Array, from: number, to: number): boolean {
     let hash = Math.imul(state ^ Math.imul(from, 0x9e3779b1), 0x85ebca6b);
     for (let i = from; i < to; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ (set[i] as number), 0xc2b2ae35);

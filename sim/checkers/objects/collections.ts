@@ -27,7 +27,7 @@ export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : value instanceof Set ? [...value] : [];
 }
 
-/** `enqueue(3)`, `read() = [1, 2]` */
+/** Formats a call with its result: `enqueue(3)`, `read() = [1, 2]`. */
 export function describeCall({ f, value, key }: ObjectCall, output: unknown): string {
   const hasArgument = value !== undefined && value !== null;
   const args = [...(key === undefined ? [] : [key]), ...(hasArgument ? [dataText(value)] : [])];
@@ -46,8 +46,9 @@ export function responseOf({ outcome }: ObjectOperation): unknown {
 }
 
 /**
- * Converts to queue operations with ranks as times. Returns null if a value was inserted twice or a removal
- * has no recorded result.
+ * Converts a collection's history to queue operations, with timeline positions as their times. `puts` and
+ * `takes` name its insert and remove functions. Returns null if a value was inserted twice or a removal has
+ * no recorded result.
  */
 function toQueueOperations(
   operations: readonly ObjectOperation[],
@@ -80,7 +81,7 @@ export const fastCheckQueue: FastCheck = (operations) => {
   return queue === null ? null : found(checkQueue(queue, false).length === 0, queue.length);
 };
 
-/** Checks all queue rules except FIFO order. */
+/** Checks a bag, a queue without ordering, by applying all queue rules except FIFO order. */
 export const fastCheckBag: FastCheck = (operations) => {
   const queue = toQueueOperations(operations, 'enqueue', 'dequeue');
   if (queue === null) return null;
@@ -123,7 +124,10 @@ export const fastCheckStack: FastCheck = (operations, budget) => {
   return found(verdict, stack.length);
 };
 
-/** Returns null if a value was popped twice or never pushed. The generic search explains those cases. */
+/**
+ * Pairs each pushed value with its pop. Returns null if a value was popped twice or never pushed, because the
+ * generic search explains those violations.
+ */
 function staysOf(stack: readonly QueueOperation[]): StackValue[] | null {
   const pops = new Map<string, QueueOperation>();
   for (const each of stack) {
@@ -149,7 +153,10 @@ function emptyPopsOf(stack: readonly QueueOperation[]): { readonly call: number;
   );
 }
 
-/** Returns null if the budget runs out. */
+/**
+ * Whether the pushes and pops can be nested as a stack requires, given the pops that found it empty. Returns
+ * null if the budget runs out.
+ */
 function isRightlyNested(
   all: readonly StackValue[],
   emptyPops: readonly { readonly call: number; readonly end: number }[],
@@ -223,8 +230,9 @@ export const fastCheckGrowingSet: FastCheck = (operations) => {
 };
 
 /**
- * Positions the adds. The first add of a value inserts it, and later ones only show that it is present at
- * their return. Returns false if a read value was never added.
+ * Assigns each add a position relative to the reads, in `places`. The first add of a value inserts it. Later
+ * adds of it only show that it is present when they return. Returns false if a value was read but never
+ * added.
  */
 function placeAdds(
   operations: readonly ObjectOperation[],
@@ -274,7 +282,10 @@ export const fastCheckGrowingIds: FastCheck = (operations) => {
   return found(isOnce && isGrowing, operations.length);
 };
 
-/** A read outside its bounds is a violation in every order. Other histories need the search. */
+/**
+ * A fast check for counters. It reports a violation if a read is outside the range that completed and
+ * concurrent adds allow, and otherwise returns null so that the search decides.
+ */
 export function fastCheckCounter(initial: number): FastCheck {
   return (operations) =>
     outOfBounds(operations, initial).length > 0 ? found(false, operations.length) : null;

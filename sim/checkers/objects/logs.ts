@@ -87,7 +87,7 @@ const kafkaTally: Tally = {
   },
 };
 
-/** Two values at one offset, or one value at two. */
+/** Finds two different values at one offset of a partition, or one value at two offsets. */
 function misplaced(messages: readonly Message[]): TallyViolation[] {
   const values = new Map<string, Message>();
   const offsets = new Map<string, Message>();
@@ -285,7 +285,8 @@ const watchTally: Tally = {
 };
 
 /**
- * Compares each watcher with a reference: the one with the highest revision, with ties broken by majority.
+ * Compares each watcher's events with those of a reference watcher. The reference is the watcher with the
+ * highest revision. Ties go to the sequence of events that most watchers saw.
  */
 function differences(watchers: readonly Watcher[]): TallyViolation[] {
   const votes = new Map<string, number>();

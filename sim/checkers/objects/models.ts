@@ -35,12 +35,12 @@ export type ObjectModel<State> = Model<State, ObjectCall, unknown>;
 
 const readers = new Set(['read', 'contains', 'peek', 'size']);
 
-/** Thrown if an operation's input is not a `Call`. */
+/** Thrown if an operation's input is not an `ObjectCall`. */
 class ModelError extends Error {
   override readonly name = 'ModelError';
 }
 
-/** The members that all these models share. */
+/** The model functions that all models in this file share. */
 const object = {
   part: (call: ObjectCall): string => {
     if (typeof call.f === 'string') return call.key ?? '';
@@ -127,7 +127,7 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   writes: ({ value }) => listOf(value).some((each) => isWrite(listOf(each)[0])),
 };
 
-/** `w`, `write`, or the same as keywords. */
+/** Whether a transaction step's name is `w` or `write`, with or without a leading colon. */
 function isWrite(verb: unknown): boolean {
   return typeof verb === 'string' && /^:?w/.test(verb);
 }
@@ -254,18 +254,18 @@ function collection(
   };
 }
 
-/** `enqueue`, `dequeue`: first in, first out. */
+/** A FIFO queue with `enqueue` and `dequeue`. */
 export const queueModel: ObjectModel<CollectionState> = {
   ...collection('enqueue', () => 0),
   fast: fastCheckQueue,
 };
-/** `push`, `pop`: last in, first out. */
+/** A LIFO stack with `push` and `pop`. */
 export const stackModel: ObjectModel<CollectionState> = {
   ...collection('push', (held) => held.length - 1),
   fast: fastCheckStack,
 };
 
-/** `enqueue`, `dequeue`, in any order. */
+/** A queue without ordering: `dequeue` may return any item that `enqueue` added. */
 export const bagModel: ObjectModel<CollectionState> = {
   ...collection('enqueue', (held, wanted) => held.findIndex((each) => same(each, wanted))),
   step: (held, call, output) => {
@@ -392,8 +392,8 @@ export type ObjectChecker = (
 ) => LinearizabilityReport;
 
 /**
- * Returns a checker for a model. If every response to the `writer` verb merely echoes its request, as many
- * clients do, those responses are ignored.
+ * Returns a checker for a model. `writer` names a function, such as `acquire`. If all responses to that
+ * function merely echo their requests, as many clients log them, those responses are ignored.
  */
 function checkerFor<State>(model: ObjectModel<State>, writer = ''): ObjectChecker {
   return (history, options) => checkAgainstModel(withoutEchoes(history, writer), model, options);

@@ -97,7 +97,10 @@ function queueOperation(fields: Fields, more: readonly string[]): QueueOperation
 
 export interface QueueOperation extends Span {
   readonly kind: 'enqueue' | 'dequeue';
-  /** Unique among the enqueued values. Null for a dequeue that found the queue empty or got no response. */
+  /**
+   * The value that was enqueued or dequeued. Each value is enqueued only once. Null for a dequeue that found
+   * the queue empty or got no response.
+   */
   readonly value: string | null;
 }
 
@@ -192,8 +195,9 @@ class UnseenItems {
   }
 
   /**
-   * Among the values enqueued before `beforeNs`, returns the enqueue of one that cannot have been removed by
-   * `byNs`. Null if all can.
+   * Finds a value that was enqueued before `beforeNs` and must still be in the queue at `byNs`, because too
+   * few dequeues without a response had been called by then. Returns the index of its enqueue, or null if
+   * there is none.
    */
   left(beforeNs: number, byNs: number): number | null {
     const lost = countWhere(this.lostCalls, (callNs) => callNs <= byNs);
@@ -283,8 +287,8 @@ function foundEmpty(
   const releases = operations
     .flatMap(({ kind, callNs }) => (kind === 'dequeue' ? [callNs] : []))
     .sort((a, b) => a - b);
-  // The candidate instants. `freeMoments` scans them backwards to find the next one at which the queue could
-  // be empty.
+  // The instants at which the queue may become empty. `freeMoments` finds, for each of them, the next one at
+  // which it really can be.
   const instants = [...releases, ...emptyDequeues.map(({ callNs }) => callNs)].sort((a, b) => a - b);
   const freeFrom = freeMoments(instants, sure, gone);
   return emptyDequeues.flatMap(({ at, callNs, returnNs }) => {

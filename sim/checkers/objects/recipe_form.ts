@@ -1,5 +1,6 @@
 /**
- * Types and field readers shared by the recipe checkers.
+ * Types and field readers shared by the checkers of recipes: coordination patterns such as locks, queues and
+ * barriers.
  *
  * A `RecipeForm` describes one recipe's checker: its command-line name, its guarantee, how to read its JSON
  * lines and how to check them. `detcd check`, its help and its reports are driven by these records.
@@ -18,12 +19,12 @@ export interface FormReport {
   readonly violations: readonly FormViolation[];
   /** An extra remark for the report, such as a count of events that are not violations. */
   readonly more: StructuredMessage | null;
-  /** Set if the form checks several properties. */
+  /** Set only if the recipe's checker verifies several properties, to distinguish them in the report. */
   readonly checks?: readonly HistoryCheck[];
 }
 
 interface FormViolation extends StructuredMessage {
-  /** Set if the form checks several properties. */
+  /** Set only if the recipe's checker verifies several properties, to distinguish them in the report. */
   readonly id?: string;
   readonly details: readonly StructuredMessage[];
   /** Machine-readable details. */

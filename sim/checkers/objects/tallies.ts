@@ -23,11 +23,17 @@ export interface TallyViolation {
 }
 
 export interface Tally extends Property {
-  /** Returns a message with the reason if the history cannot be checked. */
+  /**
+   * Returns the violations in one object's history. If the history cannot be checked, returns a message with
+   * the reason instead.
+   */
   readonly findViolations: (
     history: readonly ObjectOperation[],
   ) => readonly TallyViolation[] | StructuredMessage;
-  /** True if the check depends on real-time order. Without a common clock it cannot report a violation. */
+  /**
+   * True if the check depends on real-time order. It then cannot report a violation for a history whose
+   * processes share no clock.
+   */
   readonly needsRealTime?: boolean;
 }
 
@@ -241,7 +247,7 @@ const bankTally: Tally = {
       ];
     });
     if (reads.length === 0) return msg('object/accounts-unread', 'the accounts were never read');
-    // The history does not record the total, so use the most common one.
+    // The history does not record the expected total, so assume that it is the one that most reads saw.
     const votes = new Map<number, number>();
     for (const { sum } of reads) votes.set(sum, (votes.get(sum) ?? 0) + 1);
     const usual = reads.reduce((a, b) => ((votes.get(b.sum) ?? 0) > (votes.get(a.sum) ?? 0) ? b : a));

@@ -27,8 +27,9 @@ export interface Rule {
 }
 
 /**
- * One step of a cycle. `edge` is an edge index, or the negated bit of an order (`process` or `realtime`).
- * `joined` is the second edge if the step passes through a joint, and -1 otherwise.
+ * One step of a cycle, from one transaction to the next. `edge` is an edge index, or `-process` or
+ * `-realtime` for a step that follows that order. If the step passes through a joint (a helper node, see
+ * dependencies.ts), `joined` is its second edge, and otherwise -1.
  */
 export interface Link {
   readonly from: number;
@@ -48,7 +49,10 @@ export class Cycles {
   private edges: Int32Array;
   private called: Int32Array;
 
-  /** `widest` must allow every edge that any later rule allows. */
+  /**
+   * Prunes the graph to the transactions and edges that lie on some cycle under `widest`. That rule must
+   * allow every edge kind that a later search will use.
+   */
   constructor(graph: Dependencies, widest: Rule) {
     this.graph = graph;
     const { from, to, committed, timeline } = graph;
@@ -77,7 +81,8 @@ export class Cycles {
       if ((own & ~allowed) !== 0) continue;
       const [source, target] = [from[edge] as number, to[edge] as number];
       const isMissed = (own & rw) !== 0;
-      // A joint is not a transaction, so it has no commit node.
+      // A joint (a helper node between many readers and many writers) is not a transaction, so it has no
+      // commit node.
       ends.push(isMissed ? source : source + commits);
       ends.push(isMissed && target < transactions.length ? target + commits : target);
     }
@@ -274,12 +279,15 @@ class Search {
   private readonly component: Int32Array;
   private readonly out: Grouped;
   private readonly into: Grouped;
-  /** The number of the current walk. Marks store this number, so they need no clearing between walks. */
+  /**
+   * The number of the current breadth-first search (walk). Visited marks store this number, so they need no
+   * clearing between walks.
+   */
   private walk = 0;
   private home = 0;
   /**
-   * Per transaction: the walk in which it can close the cycle, and the edges that lead from it to the walk's
-   * start.
+   * Per transaction: `closes` is the last walk in which it had an edge back to the walk's start, which would
+   * close a cycle. The other two arrays hold that edge.
    */
   private readonly closes: Int32Array;
   private readonly closingEdge: Int32Array;
@@ -303,12 +311,12 @@ class Search {
   private readonly joined: Int32Array;
   private count = 0;
   /**
-   * The transactions of each process (or of all) in call order, and the index from which they have been
-   * visited.
+   * `lines` lists each process's transactions in call order, or all transactions for real-time order.
+   * `reached` is the index in each list from which the transactions have been visited.
    */
   private readonly lines = new Map<number, number[]>();
   private readonly reached = new Map<number, number>();
-  /** The order that counts as an edge: `realtime`, `process` or 0. */
+  /** The order whose steps count as edges in this search: `realtime`, `process`, or 0 for neither. */
   private readonly order: number;
 
   constructor(graph: Dependencies, edges: Int32Array, called: Int32Array, rule: Rule, component: Int32Array) {
@@ -416,9 +424,9 @@ class Search {
   }
 
   /**
-   * Follows order edges, which lead to every transaction called after `at` returned. For short cycles it is
-   * enough to test whether one of those closes the cycle. The others are found when the search starts from
-   * the next edge.
+   * Follows process-order or real-time edges, which lead from `at` to every transaction called after it
+   * returned. For short cycles it is enough to test whether one of those transactions closes the cycle. Other
+   * short cycles are found when the search starts from their next edge.
    */
   private expandInOrder(head: number, at: number, isWide: boolean): boolean {
     const { callRank, returnRank } = this.graph.timeline;

@@ -33,7 +33,10 @@ export class Dependencies {
   readonly timeline: Timeline;
   /** 1 if the transaction certainly committed: it got a response, or one of its writes was read. */
   readonly committed: Uint8Array;
-  /** The number of nodes: transactions first, then joints. */
+  /**
+   * The number of nodes. The transactions come first, followed by the joints, the helper nodes between many
+   * readers and many writers.
+   */
   nodes: number;
   readonly from: number[] = [];
   readonly to: number[] = [];

@@ -116,7 +116,7 @@ export interface Anomaly extends StructuredMessage {
   readonly name: string;
   /** The weakest levels that forbid it. */
   readonly breaks: readonly string[];
-  /** Positions in the input. */
+  /** The transactions involved, as indexes into the input history. */
   readonly transactions: readonly number[];
   /** A diagram of the cycle. Null for other anomalies. */
   readonly picture: CycleDiagram | null;
@@ -141,7 +141,7 @@ export interface TransactionReport {
   readonly holds: readonly string[];
   /** The weakest levels that are broken. */
   readonly broken: readonly string[];
-  /** One of each kind, those that break the weakest levels first. */
+  /** One example of each kind of anomaly found. Those that violate the weakest levels come first. */
   readonly anomalies: readonly Anomaly[];
   /** The number of register reads of a value that no transaction in the history wrote. They are ignored. */
   readonly unwritten: number;
@@ -282,7 +282,7 @@ export function checkLevel(
   return { check: { ...isolationGuarantee, status, detail }, violations };
 }
 
-/** `T4: process 3, line 7 to line 8: read x as [15]` */
+/** Formats a transaction on one line: `T4: process 3, line 7 to line 8: read x as [15]`. */
 function lineOf(transaction: Transaction, time: TimeText): StructuredMessage {
   const { process: own, callNs, returnNs } = transaction;
   const span =
@@ -347,7 +347,7 @@ function classifyCycle(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks
   const isFractured = isConcludedFromReads(all);
   const without = isFractured ? 'fractured read' : (all & wr) === 0 ? 'G0' : 'G1c';
   const name = missed === 0 ? without : missed === 1 ? 'G-single' : several;
-  // Repeatable read forbids them all, too, and is weaker than serializable.
+  // Repeatable read also forbids this cycle and is weaker than serializable, so report that level instead.
   const isRepeatable = (missed > 0 || isFractured) && strength === 0;
   const others = breaks.filter((each) => !isRepeatable || each.isolation !== 'serializable');
   return {
@@ -405,7 +405,7 @@ function kindText(kind: number): string {
 
 // --- formatting
 
-/** Why one transaction comes before the other. */
+/** Explains one edge of a cycle: why one transaction must come before the other. */
 function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMessage {
   const [from, to] = [graph.transactions[link.from], graph.transactions[link.to]] as [
     Transaction,
@@ -521,7 +521,7 @@ function truncateList(
   return [...all.slice(0, listedMax), rest[unit]];
 }
 
-/** `append 3 to x, read y as [1 2]` */
+/** Formats a transaction's steps: `append 3 to x, read y as [1 2]`. */
 function stepsText(transaction: Transaction): readonly StructuredMessage[] {
   const isKnown = transaction.outcome.status === 'ok';
   const steps = stepsOf(transaction).map(({ kind, key, value }) => {
@@ -538,7 +538,7 @@ function stepsText(transaction: Transaction): readonly StructuredMessage[] {
   return truncateList(steps, 'step');
 }
 
-// --- the picture
+// --- the cycle diagram
 
 const [lineHeight, boxWidth, gap, margin] = [18, 460, 92, 12];
 
@@ -573,7 +573,7 @@ ${[...boxes, ...arrows].join('\n')}
 </svg>`;
 }
 
-/** Characters of a transaction that fit into its box. */
+/** The maximum number of characters of a transaction's description that fit into its box in the diagram. */
 const boxCharactersMax = 64;
 
 function shortened(text: string): string {

@@ -21,20 +21,26 @@ import type { Service } from '../../run/service.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOn } from './files.ts';
 
-/** The handlers of one machine, from one boot to the next. Messages are copied, as if they crossed a wire. */
+/**
+ * The event handlers that a program returns when its machine boots. They last until the machine stops.
+ * Messages are copied, as if they crossed a real network.
+ */
 export interface Program {
-  /** A message may be late, duplicated, reordered or lost. `from` is 0 if `sender` is outside this group. */
+  /**
+   * Handles a message from another machine. Messages may be late, duplicated, reordered or lost. `sender` is
+   * the sending machine's name. `from` is its number in this group, or 0 if it is not in the group.
+   */
   onMessage?(message: unknown, from: number, sender: string): void;
   /**
-   * Handles a workload's `client.request`. `respond` may be called at once, later or never. A model sees an
-   * undefined response as null.
+   * Handles a request that a workload sent with `client.request`. `respond` may be called at once, later or
+   * never. If the response is undefined, the checker's model sees null.
    */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
 }
 
 /** A machine, as its program sees it. */
 export interface Machine {
-  /** Its number in the group, from 1. */
+  /** The machine's number within its group, starting at 1. */
   readonly number: number;
   /** The numbers of all machines that run this program. */
   readonly members: readonly number[];
@@ -44,7 +50,7 @@ export interface Machine {
   readonly disk: Files;
   /** Monotonic time on the machine's clock, which can drift or freeze. */
   readonly nowMs: () => number;
-  /** Milliseconds since 1970. It can jump. */
+  /** Wall-clock time in milliseconds since 1970. Clock faults can make it jump. */
   readonly wallMs: () => number;
   /** Calls back after this many milliseconds on the machine's clock. */
   readonly after: (ms: number, then: () => void) => void;
@@ -138,7 +144,10 @@ interface CallbackProcess<Running> extends Process {
   status(): NodeStatus;
 }
 
-/** Programs number their group from 1. `group` has the corresponding machine numbers of the world. */
+/**
+ * Creates the runtime that runs one callback program on a group of machines. The program numbers the group's
+ * members from 1, and `group` lists their simulation-wide machine numbers.
+ */
 function callbackRuntime<Running extends Program>(
   start: (machine: Machine) => Running,
   group: readonly number[],
@@ -205,7 +214,10 @@ function callbackRuntime<Running extends Program>(
 const aHandler = z.custom((value) => typeof value === 'function', 'a function').optional();
 const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler });
 
-/** A program may have any other properties, so this rejects only names that look like a misspelt handler. */
+/**
+ * Validates the handlers that a program returned. The object may have any other properties, so the only
+ * unknown names that are rejected are those that look like a misspelt handler.
+ */
 function checkHandlers(program: Program): void {
   checkInput(handlersSchema, program, 'callback()');
   const missing = ['onMessage', 'onRequest'].filter((name) => !(name in program));

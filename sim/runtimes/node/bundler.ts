@@ -16,8 +16,10 @@ export interface BundleRequest {
   /** The absolute path of the entry module. */
   readonly file: string;
   /**
+   * The kind of output to produce:
+   *
    * - `program`: a function body for a simulated process. It has no imports or exports, and loads built-in
-   *   and CommonJS modules through `__detcd` (modules.ts). Its source map expects one line before it.
+   *   and CommonJS modules through `__detcd` (modules.ts). Its source map assumes that one line precedes it.
    * - `node`: an ES module that imports only built-in modules, `detcd` and `detcd/*`.
    * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
    */
@@ -38,7 +40,8 @@ export type BundleResult =
 /** Bundles a module with its imports, and blocks until that is done. */
 export function bundle(request: BundleRequest): BundleResult {
   const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
-  // Optimising esbuild's WebAssembly takes V8 seconds of CPU time, which one build does not win back.
+  // `--liftoff-only` turns off V8's optimizing WebAssembly compiler. Optimizing esbuild takes seconds of CPU
+  // time, which is more than a single build would save.
   const { stdout, stderr, status, signal, error } = spawnSync(execPath, ['--liftoff-only', main], {
     encoding: 'utf8',
     maxBuffer: Infinity,

@@ -11,8 +11,9 @@ import { programOptions, toFunctionBody } from './bundler_program.ts';
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
 /**
- * Starts esbuild in this process. Its Node entry point would spawn another `node` without our V8 flag, so
- * this gives the browser entry point a file system, which Go's runtime looks up in the global `fs`.
+ * Starts esbuild's WebAssembly build in this process. It uses esbuild's browser entry point, because the Node
+ * entry point would spawn another `node` without the `--liftoff-only` flag. Go's runtime looks for its file
+ * system in the global `fs`, so this function provides one there.
  */
 async function startEsbuild(): Promise<typeof Esbuild> {
   const require = createRequire(import.meta.url);
@@ -26,7 +27,8 @@ async function startEsbuild(): Promise<typeof Esbuild> {
       rest[3](null, goFs.writeSync(fd, bytes));
     },
   };
-  // esbuild replaces `writeSync` and `read` to exchange messages. Only stdin may use its `read`.
+  // esbuild overwrites `fs.writeSync` and `fs.read` to exchange messages with Go. Route only reads of stdin
+  // to its replacement, so that reads of real files still work.
   let readStdin = fs.read;
   const read = (...args: Parameters<typeof fs.read>): void => (args[0] === 0 ? readStdin : fs.read)(...args);
   Object.defineProperty(goFs, 'read', {
@@ -53,7 +55,7 @@ function targetOptions(
   return {
     entryPoints: [file],
     platform: 'node',
-    // This includes the package's subpaths.
+    // Marking `detcd` as external also covers its subpaths, `detcd/*`.
     external: ['detcd'],
     sourceRoot: new URL('.', url).href,
     // Bundled CommonJS needs `require` for built-in modules.
@@ -94,5 +96,5 @@ async function build(request: BundleRequest): Promise<BundleResult> {
 }
 
 const result = await build((await json(process.stdin)) as BundleRequest);
-// Go's timers would keep the process alive.
+// Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

@@ -14,12 +14,14 @@ import { getTsconfig } from 'get-tsconfig';
 import { isCommonJs } from './bundler.ts';
 
 const require = createRequire(import.meta.url);
-// An `import` would first scan the whole parser for its export names.
+// Load Babel's parser with `require`. An `import` would be slower, because Node would first scan the whole
+// file for its export names.
 const { parse } = require('@babel/parser') as typeof Babel;
 const quoted = JSON.stringify;
 
 /**
- * Keeps a generated module out of the source map. esbuild ignores an empty map, so this maps an unused line.
+ * A source map to attach to generated modules, so that they do not appear in the bundle's source map. esbuild
+ * ignores an empty map, so this one maps a line that is never used.
  */
 const unusedLineMap = btoa(quoted({ version: 3, sources: ['generated'], mappings: ';;;;AAAA' }));
 const unmapped = `\n//# sourceMappingURL=data:application/json;base64,${unusedLineMap}`;
@@ -38,11 +40,12 @@ export function programOptions(
     platform: 'neutral',
     conditions: ['node'],
     mainFields: ['main'],
-    // Keep every side effect. `treeShaking: false` would run a module's CommonJS imports after its ES
-    // imports.
+    // Ignore annotations such as `sideEffects: false`, so that every side effect is kept. `treeShaking:
+    // false` would also keep them, but would run a module's CommonJS imports after its ES imports.
     ignoreAnnotations: true,
     keepNames: true,
-    // Reserves the function header's line in the source map.
+    // modules.ts puts a function header before the bundle. This placeholder line accounts for it in the
+    // source map.
     banner: { js: '//' },
     plugins: [{ name: 'detcd', setup: (build) => addHooks(build, file, loaded, imported) }],
   };
@@ -103,8 +106,9 @@ function addDecoratorMetadata(code: string, path: string): string {
 }
 
 /**
- * SWC sees one file, so its metadata also refers to imported interfaces, and importing a missing name is an
- * error. This reads them from the module's namespace instead. Line numbers stay the same.
+ * Fixes SWC's decorator metadata for imported types. SWC compiles one file at a time, so the metadata also
+ * refers to imported interfaces, which do not exist at run time and cannot be imported by name. This rewrites
+ * such references to read from the module's namespace object instead. Line numbers stay the same.
  */
 function allowImportedTypes(code: string): string {
   const members = new Map<string, string>();
@@ -143,7 +147,7 @@ async function resolveImport(
   return errors.length > 0 ? null : path;
 }
 
-/** Returns null on a syntax error, which esbuild then reports. */
+/** Parses a module with Babel. Returns null on a syntax error, which esbuild then reports. */
 function parseModule(text: string, loader: Loader): Program | null {
   for (const decorators of ['decorators-legacy', 'decorators'] as const) {
     const plugins: Babel.ParserPlugin[] = [decorators, 'decoratorAutoAccessors'];
@@ -158,7 +162,7 @@ function parseModule(text: string, loader: Loader): Program | null {
         plugins,
       }).program;
     } catch {
-      // Neither decorator syntax includes the other.
+      // Try the other decorator syntax. Neither one is a superset of the other.
     }
   }
   return null;
@@ -179,13 +183,15 @@ function linkModule(text: string, id: string, program: Program): string {
       put(start, 'import_meta.main'.padEnd(end - start));
     else if (isComputedRequire(node)) computedRequires.push(start + 'require'.length);
     else if (node.type === 'ImportDeclaration') {
-      // esbuild rejects `assert { type: 'json' }` on a module that stays outside, but accepts `with`.
+      // Rewrite `assert { type: 'json' }` to `with`. For a module that is not bundled, esbuild accepts only
+      // the latter.
       const at = text.slice(start, end).search(/\bassert\s*\{/);
       if (at >= 0) put(start + at, 'with  ');
     }
     for (const child of Object.values(node).flat()) if (isNode(child)) nodes.push(child);
   }
-  // esbuild would bundle every file that the name could match. It leaves an optional call alone.
+  // Turn each `require(name)` with a computed name into `require?.(name)`, which esbuild leaves alone.
+  // Otherwise it would bundle every file that the name could match.
   for (const at of computedRequires.toSorted((a, b) => b - a))
     code = `${code.slice(0, at)}?.${code.slice(at)}`;
   const names = ['dirname', 'filename']
@@ -226,9 +232,11 @@ export function toFunctionBody(code: string): string {
   return (
     code
       .replace(/^\/\/\n/, '')
-      // esbuild treats every outside module as CommonJS, including ES modules that are already loaded.
+      // esbuild wraps every module that is not bundled as if it were CommonJS. Skip that for ES modules that
+      // the process has already loaded.
       .replace(/^var __toESM = \((\w+).*?=>/m, '$& __detcd.isEsm($1) ? $1 :')
-      // Wrappers are named after real paths, which would reach the digest through logged stack traces.
+      // Remove the names of esbuild's module wrappers. They are real paths, which would differ between hosts
+      // and change the run's digest through logged stack traces.
       .replace(/^(var \S+ = __(?:commonJS|esm)\(\{\n +(?:async )?)".*"(?=\()/gm, '$1""')
       // A lazy module must not await its own `__self` import: that would deadlock an import cycle.
       .replace(/^(var (\S+) = __esm\(\{\n.*\n(?: +"use strict";\n)?) +await \2\(\);/gm, '$1')

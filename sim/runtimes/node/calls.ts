@@ -13,8 +13,8 @@ import { type Callback, current, replace } from './process.ts';
 import { stateOf } from './sockets.ts';
 
 /**
- * Describes the response of a gRPC call, or its request if there is none. Returns null if it cannot decode
- * it.
+ * Describes a gRPC call for the timeline: its response if one is given, and otherwise its request. Returns
+ * null if it cannot decode the message.
  */
 export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
 
@@ -23,7 +23,10 @@ type EndCall = (status: (typeof statusNames)[number], description: string) => vo
 let callCount = 0;
 const descriptionLengthMax = 200;
 
-/** Records the start of a call. Returns a function that records its end. Only the first end counts. */
+/**
+ * Records the start of an outgoing call in the trace. Returns a function that records the call's end, and
+ * that ignores all but its first invocation.
+ */
 function beginCall(description: string): EndCall {
   const { send } = current().system;
   const key = ++callCount;
@@ -200,8 +203,8 @@ function installHttp2(describe: GrpcDescriber): void {
 const indefiniteCodes = new Set(['1', '2', '4', '14']);
 
 /**
- * Records a gRPC call from its first request to its first response. A long-lived stream would otherwise cover
- * the whole lane.
+ * Records a gRPC call in the trace, from its first request message to its first response message. Recording a
+ * long-lived stream until its end would fill the process's whole row on the timeline.
  */
 function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): void {
   const path = String(stream.sentHeaders[':path']);

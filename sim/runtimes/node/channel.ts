@@ -5,7 +5,7 @@
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { createProxy, dispatch, type NamedCall } from './protocol.ts';
 
-/** Slots of the shared memory. */
+/** Indexes into the Int32Array that the two threads share. */
 const messageCount = 0;
 const heartbeatCount = 1;
 const slowFlag = 2;
@@ -19,14 +19,14 @@ export interface ChannelEnd {
 
 type Message = { readonly call: NamedCall } | { readonly result: unknown } | { readonly error: Error };
 
-/** `Other` has the methods that the other thread serves. */
+/** One thread's end of the channel. The type `Other` describes the methods that the other thread serves. */
 export class Channel<Other> {
   /** The methods that this thread serves. */
   served: object = {};
   /** The other thread's methods. */
   readonly other = createProxy((call) => this.request(call)) as Other;
   private readonly end: ChannelEnd;
-  /** Bound early, because the worker later patches `postMessage`. */
+  /** The port's `postMessage`, saved at construction because the worker later patches that method. */
   private readonly post: (message: Message) => void;
   private readonly onSilence: (ms: number, isSlow: boolean) => void;
 
@@ -51,7 +51,10 @@ export class Channel<Other> {
     }
   }
 
-  /** Serves forever. Here a method may return a Promise. */
+  /**
+   * Serves the other thread's calls forever. Unlike the calls served during `request`, these may return a
+   * Promise.
+   */
   async serve(): Promise<never> {
     for (;;) {
       const message = this.receive();
@@ -70,7 +73,8 @@ export class Channel<Other> {
   }
 
   /**
-   * Reports that this thread is busy but not stuck. `isSlow` announces a long wait for the next heartbeat.
+   * Tells the other thread that this thread is busy but not stuck. `isSlow` warns that the next heartbeat may
+   * take a long time.
    */
   heartbeat(isSlow = false): void {
     Atomics.store(this.end.shared, slowFlag, Number(isSlow));

@@ -1,12 +1,18 @@
-/** The worker's handle of a socket of the world. What a process writes in one turn is sent together. */
+/**
+ * The worker thread's handle for a simulated TCP socket. Everything that a process writes while handling one
+ * event is sent together.
+ */
 import { type TcpAddress, type TcpErrorCode, tcpWindowBytes } from '../../world/tcp.ts';
 import type { NodeProcess } from './process.ts';
 import type { SocketEvent, SocketInfo } from './system_calls.ts';
 
-/** Receives a connection's events, each in a turn of its process. */
+/**
+ * Receives a connection's events. Each is delivered in a separate turn (event loop run) of the owning
+ * process.
+ */
 export interface ConnectionOwner {
   onConnected(): void;
-  /** Null is the end of the stream. */
+  /** Called with received bytes, or with null at the end of the stream. */
   onData(bytes: Buffer | null): void;
   onError(code: TcpErrorCode): void;
 }
@@ -21,8 +27,8 @@ export class Connection {
   private readonly subscription: number;
   private readonly unsent: Buffer[] = [];
   /**
-   * A lower bound of the free window. The exact value is fetched from the world's thread only when this runs
-   * out.
+   * A lower bound on the free space in the send window. The exact value is fetched from the simulation's
+   * thread only when this bound runs out.
    */
   private windowBytes = tcpWindowBytes;
 
@@ -47,7 +53,7 @@ export class Connection {
     process.system.send.subscribe(id, subscription);
   }
 
-  /** Calls `then` when there is room for more. */
+  /** Sends the bytes, and calls `then` as soon as the send window has room for more. */
   write(bytes: Buffer, then: () => void): void {
     const { process, id } = this;
     if (this.unsent.push(bytes) === 1) process.onIdle.push(() => this.flush());
@@ -60,7 +66,7 @@ export class Connection {
     else process.system.send.whenWritable(id, process.registerOnce(then));
   }
 
-  /** The program has read this many bytes. */
+  /** Reports that the program has read this many bytes, which frees that much of the peer's send window. */
   consume(count: number): void {
     if (count > 0) this.process.system.send.consume(this.id, count);
   }
@@ -78,7 +84,8 @@ export class Connection {
   }
 
   private flush(): void {
-    // A copy, because sending a small Buffer to another thread would clone its whole pool.
+    // Send a copy, because posting a small Buffer to another thread would clone the whole memory pool that it
+    // was allocated from.
     if (this.unsent.length > 0)
       this.process.system.send.write(this.id, new Uint8Array(Buffer.concat(this.unsent.splice(0))));
   }

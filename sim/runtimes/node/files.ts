@@ -20,7 +20,8 @@ export class Mounts implements LowerLayer {
   private readonly onAdd: ((path: string, folder: string) => void) | undefined;
 
   /**
-   * The worker decides what is mounted, and keeps a copy in the world's thread up to date through `onAdd`.
+   * `onAdd` is called for each new mount. The worker thread decides what is mounted, and uses it to keep the
+   * simulation thread's copy up to date.
    */
   constructor(onAdd?: (path: string, folder: string) => void) {
     this.onAdd = onAdd;

@@ -23,7 +23,7 @@ import { abortError } from './time.ts';
 /** The methods of the machine's filesystem that take and return only data. */
 type Files = Omit<FileSystem, 'lower' | 'watchers' | 'sync'>;
 
-/** The options of all calls. */
+/** The union of the options that the simulated `fs` functions accept. */
 interface Options {
   readonly encoding?: BufferEncoding;
   readonly flag?: string | number;
@@ -48,7 +48,10 @@ interface Span {
   readonly position?: number | bigint;
 }
 
-/** `ENOENT: no such file or directory, open '/data/x'`, with Node's fields. */
+/**
+ * Creates an error with the same message and fields as Node's: `ENOENT: no such file or directory, open
+ * '/data/x'`.
+ */
 export function fileError(code: keyof typeof system.errno, syscall: string, path?: string): Error {
   const errno = -system.errno[code];
   const message = `${code}: ${getSystemErrorMap().get(errno)?.[1]}, ${syscall}${path === undefined ? '' : ` '${path}'`}`;
@@ -103,7 +106,10 @@ function spanOf(view: unknown, [first, length, position]: unknown[]): [Buffer, n
   return [bytesOf(view).subarray(offset, offset + (span.length ?? Infinity)), Number(span.position ?? -1)];
 }
 
-/** Yields undefined between two system calls, or a path to wait until that file is synced. */
+/**
+ * An `fs` function as a generator. It yields undefined between two system calls, and yields a path to wait
+ * until that file is synced.
+ */
 type Steps<Result = void> = Generator<string | undefined, Result>;
 
 /** Each public method implements the `fs` function of the same name. */
@@ -401,17 +407,20 @@ function stubModule(module: object, prefix: string): Record<string, unknown> {
   );
 }
 
-/** Makes a call by name, in its Promise form. */
+/** Calls the Promise form of the `fs` function with this name. */
 type PromisedCall = (name: string, ...args: unknown[]) => Promise<unknown>;
 
-/** These calls also return their buffer. */
+/**
+ * The functions whose Promise form resolves to a byte count and the buffer, each with the name of its count
+ * field.
+ */
 const countNames: Readonly<Record<string, string>> = {
   read: 'bytesRead',
   write: 'bytesWritten',
   writev: 'bytesWritten',
 };
 
-/** `node:fs` of one process. */
+/** Creates the simulated `node:fs` module for one process. */
 export function fsOf(process: NodeProcess): object {
   const files = filesOf(process);
   const calls = new Calls(files, process);
@@ -467,11 +476,14 @@ export function fsOf(process: NodeProcess): object {
 const handleCalls =
   'read write writev readFile writeFile appendFile fsync fdatasync fstat ftruncate fchmod'.split(' ');
 
-/** A `FileHandle`. It uses `call`, because a library may have replaced the functions of `fs`. */
+/**
+ * Creates a `FileHandle` for a descriptor. Its methods go through `call` instead of the `fs` module, whose
+ * functions a library may have replaced.
+ */
 function handleOf(call: PromisedCall, fs: object, fd: number): object {
   const createStream = (name: string, options: object): unknown =>
     dispatch(fs, [name, [null, { ...options, fd }]]);
-  // It may be closed twice.
+  // Ignore errors, because a handle may be closed twice.
   const close = () => call('close', fd).catch(() => undefined);
   return {
     fd,

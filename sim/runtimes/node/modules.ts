@@ -67,7 +67,8 @@ export function compileModule(file: string, loaded: ReadonlySet<string> = new Se
     met.every((each) => loaded.has(each) === without.has(each)),
   );
   if (fitting !== undefined) return fitting.run;
-  // Bundling in the middle of a turn does not count against the turn's time limit.
+  // Bundling can be slow. Warn the simulation's thread, so that it does not report the program as blocking
+  // the event loop.
   sendHeartbeat(true);
   try {
     const made = isCommonJs(file) ? { run: compileCommonJs(file), met: [] } : compileBundle(file, loaded);
@@ -92,7 +93,7 @@ function compileCommonJs(file: string): Callback {
 function compileBundle(file: string, loaded: ReadonlySet<string>) {
   const bundled = bundle({ file, target: 'program', loaded: [...loaded] });
   if ('error' in bundled) throw new UsageError(`${file} can't be bundled: ${bundled.error}`);
-  // Compile it as a module, because only then does Node read its source map.
+  // Compile the bundle with Node's module loader, because only then does Node read its source map.
   const make = (sort: string) => {
     const module = new Module(file) as Module & {
       _compile(code: string, file: string, format: string): void;
@@ -120,7 +121,7 @@ export interface ProgramOptions {
 /** The object that a program sees as `module`. */
 interface LoadedModule {
   exports: object;
-  /** A Promise if the module has a top-level await. */
+  /** If the module has a top-level await, a Promise that settles when it has finished loading. */
   done?: unknown;
   loaded?: boolean;
 }
@@ -158,7 +159,7 @@ class Modules {
       give: (of: string, all: object) => this.register(of, all),
       main: (all: object) => namespaces.add((module.exports = all)),
       isEsm: (all: object) => namespaces.has(all),
-      // The bundler's paths are real, even where they begin with /app.
+      // Paths from the bundler are real paths, not simulated ones, even if they begin with /app.
       load: (name: string): unknown => (isAbsolute(name) ? this.module(name, module).exports : require(name)),
       meta: (of: string) => this.metaOf(of),
     };
@@ -339,7 +340,10 @@ class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
 
 // --- process and console
 
-/** Delivers a signal. Call it during the process's turn. */
+/**
+ * Delivers a signal to a simulated process. Call it only while that process is the current one (see
+ * process.ts).
+ */
 export function signal(process: NodeProcess, name: NodeJS.Signals): void {
   const number = constants.signals[name];
   if (name === 'SIGKILL' || !process.api.emit(name, name, number)) process.end(128 + number);
@@ -540,7 +544,7 @@ function stampWithMachinesTime(): void {
 export class SharedGlobals {
   private readonly initialNames = new Set(Object.keys(realm));
   private readonly restoreInitial = this.save();
-  /** By session. */
+  /** For each session (run), the function that restores its globals. */
   private readonly restorers = new Map<number, () => void>();
   private session: number | null = null;
 
@@ -558,7 +562,10 @@ export class SharedGlobals {
     this.restorers.delete(session);
   }
 
-  /** Removes the added globals. Returns a function that restores them and the settings. */
+  /**
+   * Removes the globals that programs have added. Returns a function that restores them, along with the
+   * current stack trace and listener settings.
+   */
   private save(): () => void {
     const names = Object.keys(realm).filter(
       (name) => !this.initialNames.has(name) && !isolatedGlobals.has(name),
@@ -588,13 +595,14 @@ export function installGlobals(): SharedGlobals {
   for (const name of ['process', 'console', 'global', 'globalThis']) isolateGlobal(name);
   for (const name of ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket'])
     if (name in realm) isolateGlobal(name, () => currentOrNone()?.own(undiciOf)?.[name]);
-  // For `path.resolve`.
+  // `path.resolve` calls the real `process.cwd`, so make that return the simulated process's working
+  // directory.
   const folder = thread.cwd();
   thread.cwd = () => currentOrNone()?.api.cwd?.() ?? folder;
   return new SharedGlobals();
 }
 
-/** Runs the program's entry module, in the first turn of its process. */
+/** Sets up a new process's globals and runs its program's entry module. */
 export function startProgram(process: NodeProcess, start: ProgramOptions): void {
   const modules = new Modules(process, start);
   modulesOf.set(process, modules);

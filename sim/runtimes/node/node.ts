@@ -24,7 +24,7 @@ export interface NodeOptions {
    * all.
    */
   readonly count?: number;
-  /** All of `process.env`, besides HOSTNAME and HOME. */
+  /** The program's environment variables. `process.env` has only these, plus HOSTNAME and HOME. */
   readonly env?: Readonly<Record<string, string>>;
   /** The command-line arguments. */
   readonly args?: readonly string[];
@@ -34,7 +34,10 @@ export interface NodeOptions {
   readonly restart?: RestartPolicy;
   /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
   readonly mayFail?: boolean;
-  /** Each `host` or `host:port` that the program may call although nothing ever listens there. */
+  /**
+   * Addresses (`host` or `host:port`) that the program may try to connect to although nothing ever listens
+   * there.
+   */
   readonly absent?: readonly string[];
 }
 
@@ -42,7 +45,7 @@ export interface NodeOptions {
 export interface NodeService extends Service<undefined> {
   /** Always `node`. */
   readonly kind: 'node';
-  /** `program` is the real path of the entry module. */
+  /** The options that were passed to `node`. `program` is the real path of the entry module. */
   readonly options: NodeOptions & { readonly program: string };
 }
 

@@ -30,7 +30,10 @@ function fraction(): number {
   return random === undefined ? 0.5 : (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
 }
 
-/** `offset` and `size` count elements. */
+/**
+ * Fills a buffer with seeded random bytes, like `crypto.randomFillSync`. `offset` and `size` count elements,
+ * not bytes.
+ */
 function fill<Target extends ArrayBuffer | ArrayBufferView>(
   target: Target,
   offset = 0,
@@ -51,7 +54,7 @@ function fill<Target extends ArrayBuffer | ArrayBufferView>(
   return target;
 }
 
-/** RFC 9562, version 4. */
+/** Returns a version 4 UUID (RFC 9562) made from seeded random bytes. */
 function uuid(): string {
   const bytes = fill(Buffer.alloc(16));
   bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40;

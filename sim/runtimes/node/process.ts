@@ -38,15 +38,18 @@ export interface Turn {
   readonly work: () => unknown;
 }
 
-/** Two ways to make the same calls in the world's thread. */
+/**
+ * Proxies for calling functions in the simulation's thread, either without waiting (`send`) or synchronously
+ * (`call`).
+ */
 export interface Remote<Calls> {
-  /** Adds the call to the batch. It does nothing once the process has ended. */
+  /** Queues the call, to be sent with the next batch. It does nothing once the process has ended. */
   readonly send: {
     readonly [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => unknown
       ? (...args: Args) => void
       : never;
   };
-  /** Waits for the result. It throws `Exit` once the process has ended. */
+  /** Makes the call and blocks until its result arrives. It throws `Exit` once the process has ended. */
   readonly call: Calls;
 }
 
@@ -61,7 +64,7 @@ export interface ActiveHandle {
   readonly createdAt?: Error | undefined;
 }
 
-/** Unwinds the stack of `process.exit`. */
+/** Thrown to unwind the program's stack after it calls `process.exit`. */
 export class Exit extends Error {}
 
 /**
@@ -90,7 +93,7 @@ export class NodeProcess {
    */
   readonly cleanups = new Set<() => void>();
   /**
-   * The number of event loop iterations without activity that end a turn. HTTP/2 needs several for internal
+   * A turn ends after this many event loop iterations without activity. HTTP/2 needs several for its internal
    * work.
    */
   idleIterations = 1;
@@ -120,7 +123,7 @@ export class NodeProcess {
     return (this.nowNs - this.startedNs) / nsPerMs;
   }
 
-  /** Returns a typed view of the calls that the process was started with. */
+  /** Returns typed proxies for the functions that the simulation's thread provides to this process. */
   remote<Calls>(): Remote<Calls> {
     return {
       send: createProxy((call) => void (this.isOver || this.batch.push(call))),
@@ -135,13 +138,15 @@ export class NodeProcess {
     return this.batch.splice(0);
   }
 
-  /** Lets the world's thread call a function, until `unregister`. */
+  /**
+   * Registers a callback and returns the id by which the simulation's thread can call it, until `unregister`.
+   */
   register<Args extends readonly unknown[]>(callback: (...args: Args) => unknown): CallbackId<Args> {
     this.callbacks.set(++this.lastCallback, callback);
     return this.lastCallback as CallbackId<Args>;
   }
 
-  /** Lets the world's thread call a function once. */
+  /** Like `register`, but the callback is unregistered after its first call. */
   registerOnce<Args extends readonly unknown[]>(callback: (...args: Args) => unknown): CallbackId<Args> {
     const id: CallbackId<Args> = this.register((...args: Args) => {
       this.unregister(id);
@@ -233,7 +238,7 @@ export class NodeProcess {
           "an 'exit' handler started a timer or a call, which will never complete",
         );
     }
-    // An 'exit' handler may have changed it, also to a string.
+    // Read the exit code again, because an 'exit' handler may have changed it, possibly to a string.
     const exitCode: unknown = this.api.exitCode;
     this.end(Number(exitCode ?? 0), thrown);
   }
@@ -241,7 +246,8 @@ export class NodeProcess {
   /** Ends the process without running its handlers. What it has written to its sockets is still sent. */
   end(code: number, thrown?: Error): void {
     for (const flush of this.onIdle.splice(0)) flush();
-    // A program can put anything into an error's fields, and only data can cross to the other thread.
+    // Convert the error's fields to strings. A program can put any value in them, and only cloneable data can
+    // be sent to the other thread.
     const text = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
     this.system.send.exit(
       code,
@@ -341,7 +347,10 @@ export function takeTurns<Result>(
   });
 }
 
-/** Call this before Node loads HTTP/2, which captures `setImmediate` when it loads. */
+/**
+ * Patches `setImmediate` and installs the error handlers that turns rely on. Call this before Node loads
+ * HTTP/2, which captures `setImmediate` when it loads.
+ */
 export function installTurns(): void {
   Object.assign(timers, { setImmediate: soon });
   thread.on('uncaughtException', (error) => running?.onUncaught(error));
@@ -374,12 +383,15 @@ export function captureStack(): Error {
   return error;
 }
 
-/** The innermost line of the user's own code, or else of a package. */
+/** Returns the innermost stack frame in the user's own code or, if there is none, in a package. */
 export function locationOf(error = captureStack()): Located {
   return locate(String(error.stack));
 }
 
-/** The current line as ` (worker.ts:12)`, or an empty string. */
+/**
+ * Formats the calling line of the user's code as ` (worker.ts:12)`, or returns an empty string if it is
+ * unknown.
+ */
 export function formatCallSite(): string {
   const { location } = locationOf();
   return location === undefined ? '' : ` (${location.file}:${location.line})`;

@@ -18,7 +18,7 @@ export function useProjectPaths(): void {
 }
 
 function nameFile(path: string): SourceFile {
-  // The name of a `vm` script, for example.
+  // A name that is not an absolute path, such as that of a `vm` script, belongs to no package.
   if (!isAbsolute(path)) return { file: path.replace(/.*[\\/]/, '') };
   const folder = packageOf(path);
   const name = packageName(folder);

@@ -11,7 +11,7 @@
 
 declare const argumentTypes: unique symbol;
 
-/** Names a function of a process in the worker. */
+/** The id of a callback that a process has registered in the worker thread. */
 export type CallbackId<Args extends readonly unknown[] = []> = number & { readonly [argumentTypes]: Args };
 
 /** A call by name, with its arguments. */
@@ -28,7 +28,7 @@ export type Executable =
 
 /** What the worker needs to create a process. */
 export interface ProcessSpec {
-  /** The id of its run. */
+  /** The id of the run that the process belongs to. */
   readonly session: number;
   readonly name: string;
   readonly machine: number;
@@ -37,7 +37,7 @@ export interface ProcessSpec {
   readonly executable: Executable;
 }
 
-/** The reason for a turn. */
+/** The event that makes a process run: its start, one of its callbacks, or a signal to stop. */
 export type TurnEvent =
   | readonly ['start', ProcessSpec]
   | readonly ['callback', number, ...unknown[]]
@@ -46,19 +46,21 @@ export type TurnEvent =
 /** What the world's thread can call in the worker. */
 export interface WorkerCalls {
   compile(file: string): void;
-  /** Returns the URL that a debugger can attach to. */
+  /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
   openInspector(port: number): string | undefined;
   waitForDebugger(): void;
-  /** Runs a process until its event loop is idle. Returns the rest of its batch. */
+  /**
+   * Runs a process until its event loop is idle. Returns the queued system calls that it has not sent yet.
+   */
   turn(process: number, nowNs: number, wallMs: number, event: TurnEvent): NamedCall[];
-  /** Frees what Node still holds of processes that have ended. */
+  /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
   closeSession(session: number): void;
 }
 
 /** What the worker can call in the world's thread during a turn. */
 export interface WorldCalls {
-  /** Applies the batch and then the call, whose result it returns. */
+  /** Executes the queued system calls in `batch`, then executes `call` and returns its result. */
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown;
 }
 

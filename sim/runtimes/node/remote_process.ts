@@ -1,6 +1,6 @@
 /**
- * A Node process, as the world's thread sees it: it runs the turns and applies the system calls
- * (protocol.ts).
+ * The simulation thread's side of a Node process. It tells the worker thread when to run the process, and
+ * executes the process's system calls (see protocol.ts).
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/process.ts';
@@ -29,7 +29,10 @@ export class RemoteProcess implements WorldCalls {
     host.onEnd(() => this.session.release(this.id));
   }
 
-  /** Runs the first turn. `calls` are the system calls that the process can make. */
+  /**
+   * Starts the process and runs it until its event loop is idle. `calls` are the system calls that it can
+   * make.
+   */
   start(executable: Executable, calls: object): void {
     const {
       name,
@@ -48,13 +51,14 @@ export class RemoteProcess implements WorldCalls {
   }
 
   /**
-   * Runs a function of the process now. Call it only from a callback of the host, never from a system call.
+   * Runs one of the process's registered callbacks now. Call it only from a `ProcessHost` callback, never
+   * from a system call.
    */
   invoke<Args extends readonly unknown[]>(callback: CallbackId<Args>, ...args: NoInfer<Args>): void {
     this.turn('callback', callback, ...args);
   }
 
-  /** Runs a function of the process in an event of its own. */
+  /** Schedules one of the process's registered callbacks to run as a separate event. */
   post<Args extends readonly unknown[]>(callback: CallbackId<Args>, ...args: NoInfer<Args>): void {
     this.host.post(() => this.invoke(callback, ...args));
   }

@@ -13,14 +13,20 @@ import type { World } from '../../run/world.ts';
 import { Channel } from './channel.ts';
 import type { WorkerCalls, WorldCalls } from './protocol.ts';
 
-/** The wall time that one turn may take. */
+/**
+ * The maximum wall time for which a program may run in response to one event. Beyond it, the program is
+ * reported as stuck.
+ */
 const turnMsMax = 10_000;
-/** The same for starting the thread and for bundling. */
+/** The maximum wall time for starting the worker thread or for bundling a program. */
 const prepareMsMax = 120_000;
 
 class WorkerThread {
   isTerminated = false;
-  /** Ended processes. They are released before the next call, because one can end in the middle of a turn. */
+  /**
+   * The ids of processes that have ended but are not yet released. A process can end while the worker is
+   * still running its code, so it is released before the next call instead.
+   */
   readonly ended: number[] = [];
   private readonly channel: Channel<WorkerCalls>;
   private readonly worker: Worker;
@@ -35,22 +41,28 @@ class WorkerThread {
       workerData: { port: port2, shared },
       transferList: [port2],
       execArgv: [],
-      // With a small young generation, GC would promote the objects of pending calls to the old one.
+      // Use a large young generation. Otherwise GC would promote the short-lived objects of pending calls to
+      // the old generation.
       resourceLimits: { maxYoungGenerationSizeMb: 192 },
     });
-    // A blocked caller receives no events. It detects the worker's death by the missing heartbeats.
+    // Ignore 'error' events. This thread is blocked during calls and would not receive them, so it detects
+    // the worker's death by its missing heartbeats.
     this.worker.on('error', () => undefined).unref();
     this.channel = new Channel({ port: port1, shared }, (ms, isBundling) =>
       this.onSilence(ms, Math.max(this.timeoutMs, isBundling ? prepareMsMax : 0)),
     );
     this.call(prepareMsMax, (worker) => {
-      // Waits until the worker serves, so that its start does not count against the first turn.
+      // This empty call blocks until the worker is ready, so that the worker's startup does not count against
+      // the first program's time limit.
       worker.release([]);
       if (this.inspectPort !== undefined) awaitDebugger(worker, this.inspectPort);
     });
   }
 
-  /** Makes calls to the worker, and meanwhile serves `served`. Throws UsageError if a program is stuck. */
+  /**
+   * Runs `work`, which makes blocking calls to the worker. The worker's calls back to this thread are handled
+   * by `served`. Throws UsageError if a program is stuck.
+   */
   call<Result>(
     timeoutMs: number,
     work: (worker: WorkerCalls) => Result,
@@ -82,13 +94,16 @@ class WorkerThread {
   private terminate(): void {
     this.isTerminated = true;
     this.inspector?.disconnect();
-    // If it were terminated inside the inspector's call, it would lose only that call and keep looping.
+    // Wait for the inspector's call to finish. A termination during that call would abort only the call, and
+    // the worker would keep looping.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
     void this.worker.terminate();
   }
 
   /**
-   * Only the inspector can interrupt a loop, and only from the main thread. Elsewhere the line stays unknown.
+   * Called while the worker sends no heartbeat. After `timeoutMs` it uses the inspector to interrupt the
+   * program and find the line where it is stuck. That works only from the main thread, so elsewhere the error
+   * has no line.
    */
   private onSilence(ms: number, timeoutMs: number): void {
     if (ms > timeoutMs + 1000)
@@ -102,8 +117,8 @@ class WorkerThread {
     });
     inspector.connect();
     inspector.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // `workerId` counts the threads that this inspector session has seen. Only the title has the thread's
-      // id.
+      // Identify our worker by its title, which contains the thread id. `workerId` only counts the threads
+      // that this inspector session has seen.
       if (workerInfo.title.startsWith(`[worker ${this.worker.threadId}]`))
         inspector.post('NodeWorker.sendMessageToWorker', { sessionId, message });
     });
@@ -122,19 +137,22 @@ function awaitDebugger(worker: WorkerCalls, port: string): void {
 let sharedThread: WorkerThread | null = null;
 let sessionCount = 0;
 
-/** One run's share of the worker. It does not refer to the run, so that an abandoned run can be collected. */
+/**
+ * The state of one run in the shared worker thread. It holds no reference to the run, so that an abandoned
+ * run can be garbage-collected.
+ */
 export class WorkerSession {
   readonly id = ++sessionCount;
   private readonly thread = (sharedThread =
     sharedThread?.isTerminated === false ? sharedThread : new WorkerThread());
   private isClosed = false;
 
-  /** Throws UsageError if the program has a syntax error or cannot be bundled. */
+  /** Compiles a program in the worker. Throws UsageError if it has a syntax error or cannot be bundled. */
   compile(file: string): void {
     this.thread.call(prepareMsMax, (worker) => worker.compile(file));
   }
 
-  /** See `WorkerCalls.turn`. */
+  /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */
   turn(served: WorldCalls, ...args: Parameters<WorkerCalls['turn']>): ReturnType<WorkerCalls['turn']> {
     if (this.isClosed) throw new UsageError('this run cannot continue: it is closed.');
     return this.thread.call(turnMsMax, (worker) => worker.turn(...args), served);
@@ -145,7 +163,7 @@ export class WorkerSession {
     this.thread.ended.push(process);
   }
 
-  /** Frees all of its processes. It may be called more than once. */
+  /** Frees all of the session's processes. It may be called more than once. */
   close(): void {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;

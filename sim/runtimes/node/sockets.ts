@@ -54,7 +54,7 @@ interface ServerInternals extends net.Server {
   _emitCloseIfDrained(): void;
 }
 
-/** What `connect` and `listen` have in common. */
+/** The options that `net.connect` and `server.listen` have in common. */
 interface EndpointOptions {
   readonly host?: string;
   readonly port?: number | string;
@@ -75,7 +75,10 @@ const loopback = '127.0.0.1';
 const isLoopback = (host: string): boolean => /^(?:localhost|127\..*|::1)$/.test(host);
 const isAnyAddress = (host: string): boolean => ['', '::', '0.0.0.0'].includes(host);
 
-/** Resolves a host to machine numbers. A name with several machines gives them in random order. */
+/**
+ * Resolves a host name to machine numbers. If the name has several machines, they are returned in random
+ * order.
+ */
 function machinesOf(process: NodeProcess, host: string): number[] {
   if (process.isOver) return [];
   if (isLoopback(host) || isAnyAddress(host)) return [process.spec.machine];
@@ -168,7 +171,8 @@ class SocketState implements ConnectionOwner, ActiveHandle {
   }
 
   /**
-   * Frees the HTTP parser. If a listener threw, Node has not freed it, and it would retain the whole process.
+   * Destroys the socket and frees its HTTP parser. If a listener threw, Node has not freed the parser, which
+   * would keep the whole simulated process in memory.
    */
   private readonly cleanUp = (): void => {
     const { socket } = this;

@@ -1,6 +1,7 @@
 /**
- * Starts and stops a user's Node program, and reports its failures. Calling an address that never has a
- * listener is also a violation, because the run would otherwise pass without doing anything.
+ * Starts and stops a user's Node program, and reports its failures. It also reports a violation if the
+ * program connects to an address where nothing ever listens. Otherwise a run with a wrong address would pass
+ * without testing anything.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { isAnnotation } from '../../faults/schedule.ts';
@@ -19,9 +20,9 @@ import type { Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
-/** From SIGTERM to SIGKILL. */
+/** The grace period between SIGTERM and SIGKILL. */
 const graceNs = 8 * nsPerSecond;
-/** A process that starts this long after the faults were healed is not affected by them. */
+/** A process that starts at least this long after all faults were healed counts as unaffected by them. */
 const aftermathNs = 3 * nsPerSecond;
 const linesShown = 5;
 
@@ -114,7 +115,8 @@ export class NodeRuntime implements Runtime {
     );
     const fields = { machine: host.name, seconds: graceNs / nsPerSecond, handles: [...new Set(names)] };
     host.log(`SIGKILL ${JSON.stringify({ handles: fields.handles })}`, { level: 'warning' });
-    // A process that waits for a socket may be waiting for a fault to end.
+    // Report a violation only if nothing but timers kept the process alive. A process that waits on a socket
+    // may legitimately be waiting for a fault to end.
     if (this.mayFail || handles.some(({ what }) => what !== 'timer')) return;
     const location = handles.find((handle) => handle.location !== undefined)?.location;
     const message = msg(

@@ -17,27 +17,36 @@ import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 
-/** A line of the program, if one is known. */
+/** The line of the user's program at which something happened, if it is known. */
 export interface Located {
   readonly location?: SourceLocation;
 }
 
-/** The calls whose handling depends on what the process executes. */
+/** The system calls that are handled differently for a user's program and for a built-in one. */
 export interface Supervisor {
-  /** The process has ended by itself or by a signal. `thrown` is an uncaught error. */
+  /**
+   * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
+   * ended it, if any.
+   */
   exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>): void;
-  /** A name did not resolve (no `port`), or a connection to all of `machines` failed. */
+  /**
+   * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
+   * connection.
+   */
   unreachable(
     host: string,
     port: TcpAddress['port'] | null,
     machines: readonly number[],
     where: Located,
   ): void;
-  /** The grace period after SIGTERM is over, and these handles have kept the process alive. */
+  /**
+   * Called when the grace period after SIGTERM is over. `handles` are the timers, sockets and other handles
+   * that kept the process alive.
+   */
   outlivedGrace(handles: readonly ({ readonly what: string } & Located)[]): void;
 }
 
-/** What happens to a socket. */
+/** An event on a socket, as it is sent to the process in the worker thread. */
 export type SocketEvent =
   | readonly ['connected', peerProtocols: readonly string[] | null]
   | readonly ['data', Uint8Array | null]
@@ -51,7 +60,10 @@ export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerPr
 /** Everything that a process in the worker can call. */
 export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 
-/** Creates the calls that all processes have. `log` receives lines that are free of real paths. */
+/**
+ * Creates the system calls that every process has. Real paths are removed from log lines before they are
+ * passed to `log`.
+ */
 export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log']) {
   const { host } = process;
   const mounts = new Mounts();
@@ -77,8 +89,8 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
 }
 
 /**
- * Starts a built-in program, with further calls of its own. Its output goes to the trace, but not to
- * `logs()`.
+ * Starts a built-in program, such as the etcd gateway. `createCalls` returns the extra calls that it can make
+ * besides the system calls. Its output goes to the trace, but not to `logs()`.
  */
 export function startBuiltIn(
   host: ProcessHost,
@@ -103,7 +115,8 @@ export function startBuiltIn(
       if (thrown !== undefined) host.reportUncaught(thrown);
       host.exit(code);
     },
-    // It connects only to its own peers, and has no SIGTERM handler.
+    // Nothing needs reporting here: a built-in program connects only to its own peers, and has no SIGTERM
+    // handler.
     unreachable: () => undefined,
     outlivedGrace: () => undefined,
   };
@@ -146,7 +159,7 @@ function socketCalls(process: RemoteProcess) {
     resolve: (name: string): readonly number[] => world.dns.resolve(name),
     namesOf: (address: string): string[] =>
       world.dns.resolve(address).map((machine) => world.nameOf(machine)),
-    /** Returns the port, or null if it is in use. */
+    /** Starts listening. Returns the port, or null if it is in use. */
     listen(
       port: TcpAddress['port'],
       onAccept: CallbackId<[SocketInfo]>,
@@ -216,7 +229,7 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   const unfinished = new Map<LogLevel, string>();
   host.onEnd(() => unfinished.forEach((text, level) => text !== '' && log(text, { level })));
   return {
-    /** `fields` is the JSON of a logged object. */
+    /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
     /** Writes to stdout or stderr, which are logged line by line. */
     print(level: LogLevel, text: string): void {
@@ -227,7 +240,10 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   };
 }
 
-/** Shows the process's HTTP and gRPC calls as operations on its lane. The process chooses each `key`. */
+/**
+ * Creates the calls that record a process's outgoing HTTP and gRPC requests in the trace. The process picks a
+ * `key` for each request, to match its end with its start.
+ */
 function operationCalls(host: ProcessHost) {
   const { world, machine } = host;
   const { trace } = world;

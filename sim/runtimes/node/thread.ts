@@ -17,7 +17,10 @@ export interface WorkerExtensions {
   readonly describeGrpc: GrpcDescriber;
 }
 
-/** The caller blocks while a method's Promise is pending. */
+/**
+ * `WorkerCalls` as the worker implements them. A method may return a Promise, and the calling thread then
+ * blocks until it settles.
+ */
 type Served = {
   [Name in keyof WorkerCalls]: (
     ...args: Parameters<WorkerCalls[Name]>
@@ -61,7 +64,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
         heartbeat,
       );
       globals.discard(session);
-      // Otherwise Node would wait silently until the debugger detaches.
+      // Close the inspector. Otherwise Node would silently wait for the debugger to detach.
       if (url() !== undefined) inspector.close();
     },
   };
@@ -72,12 +75,15 @@ function compile(file: string): void {
     compileModule(file);
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    // Its stack begins with the file and the line.
+    // The first line of a SyntaxError's stack names the file and the line.
     throw new UsageError(`${error.stack?.split('\n')[0] ?? file}: ${error.message}`);
   }
 }
 
-/** Runs `work`, and then ends the process if nothing keeps it alive. Returns its remaining system calls. */
+/**
+ * Runs `work` in a process, and then ends the process if no handle keeps it alive. Returns the queued system
+ * calls that the process has not sent yet.
+ */
 function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
   const isIdle = (): boolean => process.activeHandles.size === 0 && !process.isOver;
   yield { process, work };
@@ -112,7 +118,8 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
 /** Replaces the rest of Node's APIs, and serves the world's thread forever. */
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   const channel = new Channel<WorldCalls>(workerData);
-  // The inspector calls this on top of the stack of an endless loop.
+  // When a program is stuck in an endless loop, session.ts calls this through the inspector. It runs on top
+  // of the loop's stack, so it can report the line.
   Object.assign(globalThis, {
     __detcdIsStuck: () =>
       channel.fail(

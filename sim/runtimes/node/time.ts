@@ -26,7 +26,10 @@ import type { CallbackId } from './protocol.ts';
 const delayMsMax = 2 ** 31 - 1;
 const immediateNs = 50_000;
 
-/** The timers that fall due in the same millisecond. They share one timer of the world. */
+/**
+ * A process's timers that are due in the same millisecond. They share one event in the simulation's
+ * scheduler.
+ */
 interface TimerGroup {
   readonly dueMs: number;
   readonly timers: Set<Timeout>;
@@ -145,7 +148,8 @@ function groupAt(process: NodeProcess, dueMs: number): TimerGroup {
 }
 
 /**
- * Most timeouts are cleared. Cancelling an empty group saves the round trip of a turn that would do nothing.
+ * Removes a timer from its group, and cancels the group's scheduler event if the group is now empty. Most
+ * timeouts are cleared, so this saves many round trips to the worker that would do nothing.
  */
 function leaveGroup(process: NodeProcess, group: TimerGroup, timer: Timeout): void {
   group.timers.delete(timer);
@@ -154,7 +158,7 @@ function leaveGroup(process: NodeProcess, group: TimerGroup, timer: Timeout): vo
   process.system.send.clearTimer(group.callback);
 }
 
-/** What a timeout and an immediate have in common. */
+/** The methods that Node's `Timeout` and `Immediate` objects have in common. */
 interface TimerHandle {
   close(): unknown;
   unref(): unknown;
@@ -171,7 +175,7 @@ function immediate(callback: Callback, ...args: unknown[]): TimerHandle {
   return handle;
 }
 
-/** `node:timers`, and the globals of the same names. */
+/** The simulated functions of `node:timers`, which also replace the globals of the same names. */
 export const timerFunctions = {
   setTimeout: (callback: Callback, ms: unknown, ...args: unknown[]) => new Timeout(callback, ms, args),
   setInterval: (callback: Callback, ms: unknown, ...args: unknown[]) => new Timeout(callback, ms, args, true),
@@ -212,7 +216,7 @@ const sleep = (ms: unknown, value?: unknown, options?: object) =>
   waited((due) => new Timeout(due, ms), value, options);
 const yielded = (value?: unknown, options?: object) => waited(immediate, value, options);
 
-/** `node:timers/promises`. */
+/** The simulated functions of `node:timers/promises`. */
 export const timerPromises = {
   setTimeout: sleep,
   setImmediate: yielded,
@@ -233,7 +237,8 @@ export function installTime(): void {
   Object.assign(timerFunctions.setTimeout, { [promisify.custom]: sleep });
   Object.assign(immediate, { [promisify.custom]: yielded });
   Object.assign(globalThis, timerFunctions);
-  // Node's internal immediates keep running within the turn.
+  // Leave `setImmediate` alone here, so that Node's internal uses of it still run without virtual time
+  // passing.
   Object.assign(timers, {
     ...timerFunctions,
     setImmediate: timers.setImmediate,
@@ -304,7 +309,10 @@ function installPerformance(): void {
   });
 }
 
-/** Node keeps marks and measures for the whole thread. */
+/**
+ * Clears all performance marks and measures. Node keeps them per thread, so they would otherwise leak between
+ * runs.
+ */
 export function clearMarks(): void {
   performance.clearMarks();
   performance.clearMeasures();

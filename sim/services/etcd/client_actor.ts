@@ -61,7 +61,10 @@ import { Ev, type World } from './world.ts';
 /** A script that makes this many calls without ever waiting is in an endless loop. */
 const immediateResultsMax = 100_000;
 
-/** Large enough to exceed a member's limits, and small enough for the checkers. */
+/**
+ * The size limit of fuzzed (hostile) requests. It is large enough to exceed a member's limits, and small
+ * enough to keep the checkers fast.
+ */
 const hostileSizeMax = 300;
 
 /** The requests with which an administrator can stop a cluster or lock out all clients. */
@@ -93,7 +96,7 @@ export class ClientActor implements ClientPorts {
   readonly endpoint: number;
   /** Whether the script has ended. */
   finished = false;
-  /** Whether the script has waited for anything other than a sleep. */
+  /** Whether the workload script has done anything other than sleep, such as making a request. */
   hasRequested = false;
   /** Whether the workload phase is over, so that the script should finish. */
   over = false;
@@ -112,7 +115,7 @@ export class ClientActor implements ClientPorts {
   private runner: ScriptRunner | null = null;
   /** The number of the script's current wait. Wake-ups for earlier waits are ignored. */
   private wait = 0;
-  /** The client library's id for what the script is waiting on, or 0. */
+  /** The id of the client library operation that the script is waiting for, or 0 if none. */
   private waiting: WaitId = 0;
   /** The script's last request to the client library, and its time. */
   private lastWait: ScriptWait | null = null;
@@ -131,13 +134,16 @@ export class ClientActor implements ClientPorts {
   /** The most recent lease ids that hostile requests tried to grant. */
   private leases: readonly bigint[] = [1n];
   /**
-   * The current watch stream, with the watches that were requested on it and not rejected. `watches` is
+   * The current watch stream, and the watches that were requested on it and not rejected. `watches` is
    * cleared when the client learns that the stream has ended.
    */
   private stream = { id: -1, watches: new Set<WatchId>(), pendingCreates: [] as WatchId[] };
   /** The highest revision that the client has seen. */
   private revision = 1;
-  /** When each pending renewal was sent, and until when the responses guarantee each lease. */
+  /**
+   * `renewals` holds the send time of each pending lease renewal. `guaranteedUntilNs` holds the time until
+   * which the renewal responses guarantee that each lease exists.
+   */
   private readonly renewals = new Map<RequestId, number>();
   private readonly guaranteedUntilNs = new Map<bigint, number>();
   /**
@@ -146,7 +152,10 @@ export class ClientActor implements ClientPorts {
   private readonly nextRenewals = new Map<bigint, { readonly respondedNs: number; readonly dueNs: number }>();
   /** The call options of the script's `get`, `put`, `delete` and `compareAndSwap`. */
   textOptions: CallOptions = {};
-  /** Whether the script is waiting for a string method, whose response must be converted. */
+  /**
+   * Whether the script is waiting for `get`, `put`, `delete` or `compareAndSwap`, whose etcd response must be
+   * converted to a plain value.
+   */
   private waitsForText = false;
 
   constructor(
@@ -177,7 +186,10 @@ export class ClientActor implements ClientPorts {
     );
   }
 
-  /** `process` is the logical process number in the history. */
+  /**
+   * Creates a fresh client library instance with its recorder. `process` is its logical process number in the
+   * history.
+   */
   private newProcess(process: number): ClientProcess {
     const recorder = new CallRecorder(this.world, this.history, this.number, process);
     const client = new Client(this, this.options, recorder);
@@ -398,7 +410,8 @@ export class ClientActor implements ClientPorts {
   }
 
   /**
-   * The passwords of an imported data directory are unknown, so clients get a token with root's permissions.
+   * The auth token to send if the client library has none. With an imported data directory the passwords are
+   * unknown, so clients use a built-in token with root's permissions.
    */
   private get ownToken(): ByteString | undefined {
     return this.world.options.imported === undefined ? undefined : simulatorToken;
@@ -439,7 +452,10 @@ export class ClientActor implements ClientPorts {
     recorder.onTimer((keeper) => client.keeperState(keeper));
   }
 
-  /** Handles a frame on a watch stream. A slow client queues it. */
+  /**
+   * Handles a frame that arrived on a watch stream. A client that reads slowly or not at all queues the
+   * frame.
+   */
   frame(envelope: StreamEnvelope): void {
     if (this.isGone) return;
     if (this.takeEveryMs === 0 && !this.isDeaf) this.take(envelope);
@@ -509,14 +525,15 @@ export class ClientActor implements ClientPorts {
     recorder.onResponseHandled((keeper) => client.keeperState(keeper));
     const untilNs = client.keptUntilNs(ID);
     ordering.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
-    // The keeper used this response, so it was not for an abandoned attempt.
+    // If the lease's deadline now derives from this response, the keep-alive loop accepted it, so the next
+    // renewal is due after a third of the TTL. A response to an abandoned attempt does not count.
     if (TTL > 0 && untilNs === requestedNs + TTL * nsPerSecond)
       this.nextRenewals.set(ID, { respondedNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
   }
 
   /**
-   * Returns the kept leases whose renewal is overdue: a third of the TTL has passed since a response that
-   * arrived after `fromNs`.
+   * Returns the leases that the client is keeping alive but has failed to renew: more than a third of the TTL
+   * has passed since the last renewal response. Only responses that arrived at or after `fromNs` count.
    */
   unrenewed(fromNs: number): bigint[] {
     const late: bigint[] = [];
@@ -583,7 +600,9 @@ class InjectedCalls {
     return call.kind !== 'stopKeeping' || this.kept.has(call.lease);
   }
 
-  /** `cause` is the trace event that requested the call. */
+  /**
+   * Makes a call on behalf of the nemesis or the user. `cause` is the trace event that requested the call.
+   */
   injectCall(call: ClientCall, cause: number): void {
     if (call.kind === 'stopKeeping') {
       this.stopKeeping(call.lease);
@@ -629,8 +648,8 @@ class InjectedCalls {
 }
 
 /**
- * Whether the call is a linearizable single-key call. These are recorded like a workload's string methods, so
- * that they are checked and drawn the same way.
+ * Whether the call is a linearizable get, a delete or a put without a lease. These are recorded like the
+ * workload's own `get`, `delete` and `put`, so that they are checked and displayed in the same way.
  */
 function isText(call: Request): boolean {
   if (call.kind === 'get') return call.serializable !== true;

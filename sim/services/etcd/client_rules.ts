@@ -6,7 +6,9 @@ import { describeValue, findProblem } from '../../base/input.ts';
 import { aTimeout } from '../../faults/fields.ts';
 import type { CallRules } from '../../world/script.ts';
 
-/** How many of a call's first arguments are keys and values. */
+/**
+ * For each client method, how many of its leading arguments are keys or values and must therefore be strings.
+ */
 const keysAndValues: Readonly<Record<string, number>> = { get: 1, delete: 1, put: 2, compareAndSwap: 1 };
 
 const aByteString = z.string("a byte string, as bytes('a') makes it");
@@ -98,7 +100,10 @@ const argumentSchemas: Readonly<Record<string, readonly (z.ZodType | null)[]>> =
   'etcd.watch': [watchSchema],
 };
 
-/** The client's own methods take strings. The methods of `client.etcd` take byte strings. */
+/**
+ * The argument checks for a workload's client. Methods such as `client.get` take strings, while the methods
+ * of `client.etcd` take byte strings.
+ */
 export const clientRules: CallRules = {
   nested: ['etcd'],
   checkArguments(call, args) {
@@ -117,7 +122,7 @@ export const clientRules: CallRules = {
       const problem = schema && findProblem(schema, args[at]);
       if (problem !== null) return problem.message;
     }
-    // The client's own methods have no options, so they would ignore them.
+    // Methods such as `client.get` take no options. Report an extra argument instead of silently ignoring it.
     const count = call === 'compareAndSwap' ? 3 : (keysAndValues[call] ?? Infinity);
     return args[count] === undefined
       ? null

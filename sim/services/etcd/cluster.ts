@@ -77,7 +77,7 @@ export class Cluster implements Endpoint {
 
   // --- events
 
-  /** See `World.run`. */
+  /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {
     this.world.shared.run(untilNs, stop);
   }
@@ -244,8 +244,9 @@ export class Cluster implements Endpoint {
   }
 
   /**
-   * Returns null if all members are running and have applied the same entries with the same result. Otherwise
-   * describes the difference. The members in `excused` may be down.
+   * Checks that the members have converged: all are running and have applied the same entries with the same
+   * result. Returns null if so, and otherwise a description of the difference. The members in `excused` may
+   * be down.
    */
   disagreement(excused: readonly number[] = []): StructuredMessage | null {
     const processes = this.members

@@ -1,6 +1,7 @@
 /**
- * What etcd's faults act on, and etcd's disk policy. The fault atlas limits the damage to the members' copies
- * of the log. Administrative requests come directly from the simulator, like an operator's etcdctl commands.
+ * Gives etcd's fault types access to a cluster's members, clients and network. Its `copies` limits disk
+ * faults to the damage that Raft tolerates. Administrative requests come directly from the simulator, like an
+ * operator's etcdctl commands.
  */
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { fromText } from '../../../core/base/bytes.ts';
@@ -126,13 +127,13 @@ function adminRequest(request: ClusterRequest, member: number): ClientRequest {
   }
 }
 
-// --- the members' copies
+// --- the members' copies of the log
 
 const logFolder = 'member/wal';
 
 /**
- * The transient faults, which leave the copy intact once they end. A swap ends when the disks are swapped
- * back.
+ * The kinds of disk fault that leave a member's copy of the log intact once they end. A disk swap ends when
+ * the disks are swapped back.
  */
 const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full', 'stall', 'swap'];
 /**
@@ -141,11 +142,14 @@ const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full'
  */
 const maybeTransientFaults: readonly DamageKind[] = [...transientFaults, 'writeError'];
 
-/** The period from a member's first damage until its copy is intact again. */
+/** The period from the first disk fault on a member until its copy of the log is intact again. */
 interface DamageEpisode {
-  /** The disk's `faultsHit` before this damage. */
+  /** How many faults had taken effect on the disk (`faultsHit`) before this period began. */
   readonly hitsBefore: number;
-  /** The state when the last fault ended. Null while a fault is active. */
+  /**
+   * The member's incarnation and the cluster's progress when the last disk fault ended. Null while a fault is
+   * active.
+   */
   end: {
     readonly incarnation: number;
     /** The cluster's highest commit index at that time. */
@@ -168,9 +172,11 @@ interface DamageEpisode {
 class LogCopies implements DiskPolicy {
   readonly mediaFolder = logFolder;
   readonly atlas: Atlas;
-  /** When disk damage voided Raft's safety guarantees, or -1. */
+  /** The time at which disk damage voided Raft's safety guarantees, or -1 if it has not. */
   safetyLostNs = -1;
-  /** Whether the atlas was ever in unrestricted mode. */
+  /**
+   * Whether the fault atlas was ever in unrestricted mode, which allows more disk damage than Raft tolerates.
+   */
   private everUnrestricted = false;
   private readonly world: World;
   private readonly processes: readonly MemberProcess[];
@@ -207,8 +213,8 @@ class LogCopies implements DiskPolicy {
   }
 
   /**
-   * Updates the atlas with the members that have recovered, then records the damage if it is allowed. The
-   * caller must inject the fault if this returns true.
+   * Asks the fault atlas to allow this disk damage, and records the damage if it does. Members that have
+   * recovered are marked as repaired first. If this returns true, the caller must inject the fault.
    */
   damage({ kinds, members }: ReplicaDamage): boolean {
     this.noticeRepairs();
@@ -312,7 +318,10 @@ class LogCopies implements DiskPolicy {
     return this.processes.map(({ number }) => number).filter((member) => this.isLost(member));
   }
 
-  /** Whether the member is down with damage that explains it. Transient faults do not count. */
+  /**
+   * Whether the member is down and has permanent disk damage that explains why. Transient disk faults do not
+   * count.
+   */
   private isLost(member: number): boolean {
     const { isUp, booting } = this.process(member);
     if (isUp || booting || !this.wasHit(member)) return false;
@@ -354,7 +363,8 @@ class LogCopies implements DiskPolicy {
   }
 
   /**
-   * Whether the member's disk may have lost acknowledged entries while the other disks still preserve safety.
+   * Whether to excuse this member for losing acknowledged entries: a disk fault may have caused the loss, and
+   * the other members' disks still preserve Raft's safety.
    */
   forgives(member: number): boolean {
     return !this.atlas.safetyLost && this.hasForgotten(member);

@@ -55,8 +55,9 @@ export function checkClusterHistory(cluster: Cluster, safetyLostNs: number): His
 }
 
 /**
- * Whether to check the whole store. Single keys are already checked by value, and with imported data the
- * store's initial state is unknown.
+ * Whether to run the whole-store check. It is skipped if the workload used only single-key operations, which
+ * are already checked per key. It is also skipped with imported data, because the store's initial state is
+ * then unknown.
  */
 function isMoreThanKeys({ history, world }: Cluster): boolean {
   return history.isMoreThanKeys && world.options.imported === undefined;
@@ -90,7 +91,10 @@ function limitToGuaranteed(
  * ms.
  */
 const storeStepsMax = 60_000;
-/** The maximum number of times that the history is halved. */
+/**
+ * If the store check runs out of steps, it is retried on the first half of the history, up to this many
+ * times.
+ */
 const halvingsMax = 6;
 
 /**

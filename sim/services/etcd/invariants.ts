@@ -178,9 +178,12 @@ export class Invariants {
   readonly local: LocalInvariants;
   /** Checks that members on healthy disks keep running and agree on the membership. */
   readonly health: HealthInvariants;
-  /** Checks that members and clients do nothing before its precondition holds. */
+  /**
+   * Checks that members and clients do things in the required order, for example that data is synced before
+   * it is acknowledged.
+   */
   readonly ordering: OrderingInvariants;
-  /** Checks the responses that a history checker cannot. */
+  /** Checks properties of responses that the history checkers cannot verify. */
   readonly responses: ResponseInvariants;
   /** Checks that memory and backend match. */
   readonly audit: Audit;
@@ -266,7 +269,8 @@ export class Invariants {
     [index, term, duringTerm]: readonly [number, number, number],
   ): void {
     this.checkCounts[invariant]++;
-    // A leader that wins an old term late need not have entries committed in a newer term.
+    // Leader completeness covers only entries committed in earlier terms. A candidate can win an old term
+    // after a newer term has already committed entries, and need not have those.
     if (index === 0 || duringTerm >= leaderTerm) return;
     const found = termAt(index);
     if (found === term || found === inSnapshot) return;
@@ -359,7 +363,8 @@ export class Invariants {
       ),
       missing,
     );
-    // Report this only once, not again for each earlier entry.
+    // Advance `quorumIndex` anyway, so that the violation is not reported again for this entry or earlier
+    // ones.
     this.quorumIndex = index;
   }
 
@@ -579,8 +584,8 @@ interface RevisionHash {
 }
 
 /**
- * The most committed entries that may be waiting to be applied. A member rejects requests from
- * `unappliedEntriesMax` on, and as many entries again may already be in flight.
+ * The limit on committed entries that are waiting to be applied. A member rejects new requests once it has
+ * `unappliedEntriesMax` such entries, but the same number again may already be in flight.
  */
 const unappliedMax = 2 * unappliedEntriesMax;
 
@@ -591,7 +596,7 @@ interface LocalState {
    */
   recoveredIndex: number;
   /**
-   * Whether a queue is over its limit. This suppresses repeated reports until all are within their limits
+   * Whether one of the member's queues is over its limit. While it is set, the violation is not reported
    * again.
    */
   overfull: boolean;
@@ -726,7 +731,10 @@ class LocalInvariants {
     );
   }
 
-  /** Checks the size of an append with several entries. A single entry may have any size. */
+  /**
+   * Checks that an append message with several entries is within the size limit. A message with a single
+   * entry may have any size.
+   */
   onAppendSent(member: number, bytes: number, bytesMax: number): void {
     this.onBounded(member, resources.appendBytes, bytes, bytesMax);
   }
@@ -734,7 +742,8 @@ class LocalInvariants {
   /** Called when a member receives a request to create a watch. */
   onWatchRequested(stream: number, { watch_id: id = 0, fragment }: WatchCreateRequest): void {
     const known = this.wantsFragments.get(stream) ?? new Map<number, boolean>();
-    // An id that is requested twice, or that the member chooses, is ambiguous and is not checked.
+    // Skip the size check for a watch id that is requested twice or that the member chooses (id 0), because
+    // its responses cannot be matched to one request.
     if (id === 0) known.clear();
     this.wantsFragments.set(stream, known.set(id, fragment === true && !known.has(id) && !known.has(0)));
   }

@@ -36,7 +36,10 @@ const defaults = {
 
 export type KnobName = keyof typeof defaults;
 
-/** The values that each knob is drawn from. The comments name the behaviour that they provoke. */
+/**
+ * The values that each knob is drawn from. The comment beside each knob names the behaviour that its values
+ * provoke.
+ */
 const values: Readonly<Record<KnobName, readonly number[]>> = {
   // --- raft and the log
   requestTimeoutMs: [500, 2500], // members time out before clients do
@@ -81,7 +84,10 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
 
 export const knobNames = Object.keys(values) as readonly KnobName[];
 
-/** Half of the runs change knobs, and each such run changes about half of them. */
+/**
+ * The probabilities, as [numerator, denominator], that a run changes any knobs and that such a run changes a
+ * particular knob.
+ */
 const runsShare = [1, 2] as const;
 const knobsShare = [1, 2] as const;
 

@@ -16,7 +16,10 @@ export const clientTimeoutMs = 1500;
  * leader within 2 s.
  */
 export const livenessTimeoutMs = 20_000;
-/** After that write, all members must have applied the same entries within this time. */
+/**
+ * After the recovery phase's write has succeeded, all members must have applied the same entries within this
+ * time.
+ */
 export const convergenceTimeoutMs = 10_000;
 /**
  * How long to wait for convergence when disk damage has voided the guarantee. It is short because a follower

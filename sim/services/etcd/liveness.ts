@@ -306,7 +306,10 @@ function withDiskState(state: StructuredMessage, { disk, member }: MemberProcess
 
 type Overdue = PendingMessage<'seconds'>;
 
-/** A deadline restarts when any field changes, because that shows progress. */
+/**
+ * Returns the key under which a pending obligation's deadline is tracked. The key includes the description's
+ * fields, so the deadline restarts when progress changes one of them.
+ */
 function obligationKey({ messageId, fields }: StructuredMessage): string {
   return messageId + JSON.stringify(fields);
 }
@@ -324,13 +327,14 @@ function names(members: readonly number[]): MessageField {
 // --- deadlines
 
 /**
- * A liveness property: an obligation must not stay pending, with an unchanged description, for `withinMs`.
+ * A liveness property. It lists obligations, such as "this follower must catch up", and is violated if one of
+ * them makes no progress for `withinMs`.
  */
 interface LivenessRule {
   readonly withinMs: number;
   /**
-   * Returns the obligations that are pending although no fault blocks them. A description's fields must
-   * change with any progress.
+   * Returns a description of each obligation that is pending although no fault blocks it. Any progress must
+   * change a field of the description, because that restarts the deadline.
    */
   readonly pending: (health: ClusterHealth) => readonly Overdue[];
 }
@@ -402,7 +406,7 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    // Some knobs make a compaction run in small batches with long pauses.
+    // The deadline is long because some knobs make a compaction run in small batches with long pauses.
     withinMs: 30_000,
     pending: (health) =>
       health.healthy
@@ -431,7 +435,8 @@ const livenessRules: readonly LivenessRule[] = [
       ),
   },
   {
-    // A member retries publishing only every 7 s, and any fault can drop an attempt.
+    // The deadline is long because a member retries publishing its name only every 7 s, and any fault can
+    // drop an attempt.
     withinMs: 16_000,
     pending: ({ healthy, stableSinceNs, cluster }) =>
       (stableSinceNs <= cluster.world.scheduler.nowNs ? healthy : [])
@@ -449,8 +454,8 @@ const livenessRules: readonly LivenessRule[] = [
               ),
         ),
   },
-  // Raft sends nothing between followers. Without link heartbeats they would reject every membership change
-  // as unhealthy.
+  // Members must keep hearing from each other. Raft sends nothing between followers, so without the
+  // transport's own heartbeats they would consider the cluster unhealthy and reject every membership change.
   {
     withinMs: 1000,
     pending: ({ healthy, stableSinceNs, cluster: { world } }) =>
@@ -467,9 +472,11 @@ const livenessRules: readonly LivenessRule[] = [
           ),
       ),
   },
-  // A leader looks for expired leases every 500 ms, and proposes a lost revoke again after 3 s.
+  // Expired leases must be revoked. The deadline allows for the leader scanning for them only every 500 ms,
+  // and for it retrying a lost revoke after 3 s.
   { withinMs: 10_000, pending: (health) => (health.hasQuorum ? unrevoked(health, 0) : []) },
-  // As in etcd, a revoke is rejected if an auth change or an alarm overtakes it.
+  // A tighter deadline applies to leases that expire while there are no faults. It restarts after an auth
+  // change or an alarm because, as in etcd, either can make a pending revoke fail.
   {
     withinMs: 700,
     pending: (health) =>
@@ -495,7 +502,8 @@ const livenessRules: readonly LivenessRule[] = [
         ),
   },
   {
-    // Shorter than the retry interval of a lost read.
+    // Requests must get prompt responses. The deadline is shorter than the interval at which a member retries
+    // a lost read, so that retries cannot hide a bug.
     withinMs: 300,
     pending: (health) =>
       health.healthy.flatMap(({ number, openRequests }) => {
@@ -521,7 +529,8 @@ const livenessRules: readonly LivenessRule[] = [
     pending: ({ healthy, cluster }) =>
       healthy
         .filter(({ unproposed, openRequests }) => unproposed !== null && openRequests.has(unproposed))
-        // A member sends nothing to a leader that was removed.
+        // Skip members that know no leader. Also skip once any member has been removed, because nothing is
+        // sent to a removed leader.
         .filter(({ member }) => member?.leader !== 0 && member?.state?.membership.removed().length === 0)
         .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + pollIntervalNs)
         .map(
@@ -573,11 +582,12 @@ const livenessRules: readonly LivenessRule[] = [
           ),
       ),
   },
-  // Long enough for a client to reopen a broken stream.
+  // Watches must get their progress notifications. The deadline is long enough for a client to reopen a
+  // broken stream.
   { withinMs: 4000, pending: unnotified },
   {
-    // A client that is rejected repeatedly has no stream at most polls. Its stream id keeps changing, which
-    // counts as progress.
+    // A client must keep trying to resume its watches. One whose streams are repeatedly rejected has no
+    // stream at most polls, but its stream id keeps changing, which counts as progress.
     withinMs: 500,
     pending: ({ cluster }) =>
       cluster.clients.flatMap(({ number, unresumedWatch, lastStream }) =>
@@ -611,8 +621,8 @@ const livenessRules: readonly LivenessRule[] = [
 ];
 
 /**
- * Whatever the faults, a running member must respond to a request when it times out. Only a compaction or
- * defragmentation may take longer, while it is in progress.
+ * Returns the requests that a running member has left without a response beyond its request timeout. No fault
+ * excuses that. Only a compaction or defragmentation that is still in progress may take longer.
  */
 function missedTimeouts(
   { number, serves, clock, config, disk, member, openRequests, openV2Calls }: MemberProcess,
@@ -674,8 +684,8 @@ function unnotified({ cluster: { clients, world }, stableSinceNs, laggedNs }: Cl
 }
 
 /**
- * Whether a watcher starts at the next revision. It is in the future, so it gets no progress notification
- * before the next write.
+ * Whether some watcher on the member starts at the next, not yet written revision. Such a watcher gets no
+ * progress notification until the next write.
  */
 function awaitsNext({ watches, store }: MemberState): boolean {
   for (const { startRevision } of watches.watchers())
@@ -717,7 +727,8 @@ function isPrompt(
   request: ClientRequest,
   { leaders: [leader], authChangedNs, cluster }: ClusterHealth,
 ): boolean {
-  // Authentication starts over after every change of users or roles.
+  // A member restarts an authentication whenever users or roles change, so a prompt response is required only
+  // if they did not just change.
   if (request.kind === 'authenticate') return authChangedNs < cluster.world.scheduler.nowNs;
   if (request.kind === 'lease_keep_alive' && leader !== undefined) {
     const left = leader.member?.state?.lessor.timeToLive(
@@ -730,7 +741,10 @@ function isPrompt(
   return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_)/.test(request.kind);
 }
 
-/** Within this time after a fault, lost messages are resent or given up. */
+/**
+ * The time that the cluster gets after a fault to resend or abandon lost messages, before it counts as stable
+ * again.
+ */
 const settleNs = 1000 * nsPerMs;
 
 /**
@@ -742,7 +756,10 @@ class StabilityTracker {
   private rows = 0;
   private commitIndex = 0;
 
-  /** Returns the time from which on requests have not been affected by any fault. */
+  /**
+   * Returns the time since which the cluster has been stable: no fault can have affected a request that
+   * arrived after it.
+   */
   check({ world, members, processes }: Cluster, health: ClusterHealth): number {
     const { trace, scheduler } = world;
     const kinds = trace.kinds.subarray(this.rows, trace.length);
@@ -1006,8 +1023,8 @@ class MaintenanceChecker {
 }
 
 /**
- * The faults that could block progress at one poll. A member that is not known to be healthy is exempt from
- * deadlines.
+ * A snapshot, taken at one poll, of the active faults that could block progress. A member that is not known
+ * to be healthy is exempt from deadlines.
  */
 class ClusterHealth {
   readonly leaders: readonly MemberProcess[];
@@ -1015,7 +1032,10 @@ class ClusterHealth {
   readonly healthy: readonly MemberProcess[];
   /** Requests that arrived since this time have not been affected by any fault. */
   stableSinceNs = Infinity;
-  /** When a watcher on any member last lagged, or was waiting for a future revision. */
+  /**
+   * The last time at which a watcher on any member was lagging behind the store or waiting for a future
+   * revision.
+   */
   laggedNs = 0;
   /** When a change of users or roles was last observed. */
   authChangedNs = 0;
@@ -1054,8 +1074,8 @@ class ClusterHealth {
   }
 
   /**
-   * Whether the leader cannot receive responses from a quorum. It may still be receiving replayed old
-   * responses.
+   * Whether the leader is cut off from a quorum of voters. Returns false while it still receives follower
+   * responses, because a fault may be replaying old ones.
    */
   isCutOffFromQuorum({ number, member, followerResponseNs }: MemberProcess): boolean {
     const { network, scheduler } = this.cluster.world;

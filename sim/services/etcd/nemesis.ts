@@ -35,7 +35,10 @@ export interface EtcdVerbs extends EtcdFaultMethods {
   admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
   /** Like `admin`, but does not wait. Returns false if `via` does not accept requests now. */
   sendAdmin(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
-  /** Adds a spare to the cluster and, if that took effect, starts it. Returns the same as `admin`. */
+  /**
+   * Adds a spare machine to the cluster as a member and, if the change took effect, starts it. Returns `ok`,
+   * the error's text, or `no response`.
+   */
   addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
 }
 
@@ -62,7 +65,8 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
   const processOf = (member: MachineRef) => cluster.faultContext.machine(nemesis.machine(member));
   const verbs: EtcdVerbs = {
     ...faultVerbs,
-    // The fault's record cannot list the sites, because the viewer loads it without the server.
+    // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
+    // loads it without the server that defines them.
     failpoint(member, site, skip) {
       checkArguments('failpoint', { site }, { site: aSite });
       return faultVerbs.failpoint.call(nemesis, member, site, skip);

@@ -49,7 +49,9 @@ const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole
 /** Entry hashes are cached, because every member appends and applies each entry. */
 const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
 
-/** Crash recovery is tested at these occurrences of each kind of crash point in a run. */
+/**
+ * Crash recovery is tested the 1st, 2nd, 5th and 12th time that each kind of crash point is reached in a run.
+ */
 const testedOccurrences = [1, 2, 5, 12];
 
 const rareSites: ReadonlySet<FailpointSite> = new Set(
@@ -59,7 +61,7 @@ const rareSites: ReadonlySet<FailpointSite> = new Set(
 /** An allowance for time that a clock may have lost to earlier drift. */
 const clockSlackMs = 10_000;
 
-/** How many syncs a machine's disk has completed, including failed ones. */
+/** How many syncs of each kind of file a machine's disk has completed, including failed syncs. */
 export interface SyncsDone {
   log: number;
   /** Syncs of new WAL segments that do not have their final name yet. */
@@ -75,7 +77,9 @@ export interface WatchedProcess {
   readonly startedWith: BugSwitches;
   readonly disk: VirtualDisk;
   readonly syncsDone: Readonly<SyncsDone>;
-  /** The trace event of the current input. */
+  /**
+   * The trace event of the input (a message, timer, disk completion or request) that the member is handling.
+   */
   readonly cause: number;
   readonly clock: { readonly isTrue: boolean };
   /** When the member last received a message from its leader. */
@@ -109,8 +113,8 @@ export class Observation implements MemberObserver {
   private readonly seen: TracedState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
   private appendedIndex = 0;
   /**
-   * The applied index at the last append and at the one before. Raft had applied at least that much when it
-   * accepted the next entries.
+   * The member's applied index at its last log append, and at the append before that. Raft had applied at
+   * least that much when it accepted the entries that were appended next.
    */
   private appliedAtAppend = 0;
   private appliedBefore = 0;
@@ -129,11 +133,17 @@ export class Observation implements MemberObserver {
   /** Whether the page cache held unsynced data when the member started. */
   private readonly beganUnsynced: boolean;
   private readonly logBytesAtStart: number;
-  /** Whether the member started on an existing log and has not yet acted on it. */
+  /**
+   * Whether the member found an existing log at startup and has not yet relied on it, for example by
+   * acknowledging entries.
+   */
   private hasFoundLog = false;
   private readonly logSyncsAtStart: number;
   private logFilesAtApply: number;
-  /** What happened to a snapshot during the current input. */
+  /**
+   * Whether the member saved or installed a snapshot while handling the current input. Null if it did
+   * neither.
+   */
   private snapshotEvent: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
   /** Whether the state was loaded from a backend during the current input. */
   private isRestored = false;
@@ -157,8 +167,8 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Called when the member acts on its log. It must have synced the log since its start, because it cannot
-   * know whether the log was only in the page cache.
+   * Called when the member first relies on the log that it found at startup. It must have synced the log by
+   * then, because it cannot know whether the log was only in the page cache.
    */
   onLogUsed(use: keyof typeof logUses): void {
     if (!this.hasFoundLog) return;
@@ -205,8 +215,9 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Records compactions in the history, for auto-compaction. They look like a client's, so a client's
-   * compaction is recorded twice.
+   * Adds the compaction requests among these log entries to the history, so that the checkers know about
+   * automatic compactions. Those are indistinguishable from a client's, so a client's compaction is recorded
+   * twice.
    */
   private noteCompactions(entries: readonly Entry[]): void {
     for (const entry of entries) {
@@ -228,8 +239,9 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Checks an empty entry that is not the first of its term, and so replaces a dropped membership change. A
-   * new leader may drop changes until it has applied its inherited log, which could contain one.
+   * Called for an empty log entry that is not the first of its term. A leader appends such an entry in place
+   * of a membership change that it drops. That is allowed only if another change is pending, or if a new
+   * leader has not yet applied the entries of earlier terms, which could contain one.
    */
   private onEmpty({ index, term, type }: Entry): void {
     const { member, number } = this.process;
@@ -338,7 +350,8 @@ export class Observation implements MemberObserver {
     this.snapshotIndex = index;
     this.snapshotEvent = 'has installed a snapshot';
     this.isRestored = true;
-    // Entries that arrived with the snapshot were appended before this call.
+    // If entries arrived together with the snapshot, they were appended before this call, and `appendedIndex`
+    // already includes them.
     if (!this.hasAppended) this.appendedIndex = index;
     this.changes = this.changes.filter((each) => each > index && each <= this.appendedIndex);
     process.appliedRevision = revision;
@@ -486,17 +499,19 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Tests crash recovery at some occurrences of a crash point. A boot reads all files, so frequent points are
-   * sampled sparsely.
+   * Tests crash recovery by booting from a copy of the disk after a simulated power loss. A boot reads all
+   * files, so only a few occurrences of each crash point are tested (`testedOccurrences`).
    */
   private testCrashRecovery(member: Member, action: keyof typeof crashPoints): void {
     const kind = action + this.segmentBoundaryLabel();
     this.snapshotEvent = null;
-    // An occurrence that cannot be tested is not counted.
+    // A failed member, or a disk on which a fault has taken effect, cannot be tested. Return before counting
+    // this occurrence.
     if (member.failed || this.process.disk.faultsHit > 0) return;
     const count = this.countOccurrence(kind);
     if (!testedOccurrences.includes(count)) return;
-    // The replaced tail is only in the page cache, so the crash must keep it.
+    // A just replaced log tail is only in the page cache. Keep the unsynced writes in that case, or the test
+    // would not exercise the new tail.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
     this.bootAfterPowerLoss(
       member,
@@ -507,8 +522,9 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Distinguishes crash points at a WAL segment boundary, where a boot must pick the right segment. The
-   * result is part of a random stream's label.
+   * Returns a suffix that marks a crash point at a WAL segment boundary, or an empty string. Such points are
+   * sampled separately, because a boot must pick the right segment there. The suffix is part of a random
+   * stream's label.
    */
   private segmentBoundaryLabel(): string {
     const { disk, syncsDone } = this.process;
@@ -520,8 +536,8 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Called when the member passes a failpoint. Crash recovery is also tested between the failpoints of rare
-   * operations, at most once per step in a run.
+   * Called when the member passes a failpoint. During rare operations, such as snapshots and defragmentation,
+   * it also tests crash recovery, once per run for each pair of consecutive failpoints.
    */
   onFailpoint(site: FailpointSite): void {
     if (site === 'beforeCommit') this.world.onTrigger('commit', this.process.number);
@@ -658,7 +674,10 @@ export class Observation implements MemberObserver {
   }
 }
 
-/** Where crash recovery is tested. The keys label random streams, so changing one changes what is tested. */
+/**
+ * The points at which crash recovery is tested, with their descriptions. The keys are part of random stream
+ * labels, so renaming one changes which crashes are simulated.
+ */
 const crashPoints = {
   'has saved a snapshot': msg('storage/saved-snapshot', 'has saved a snapshot'),
   'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),

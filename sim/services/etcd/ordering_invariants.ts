@@ -134,16 +134,20 @@ type ReportViolation = (
 ) => void;
 
 /**
- * How long a follower must stay loyal to its leader. The election timeout is ten ticks of 100 ms, less one
- * tick that may fire at once and some slack.
+ * For how long after a message from its leader a follower must not vote for another member or campaign. The
+ * election timeout is ten ticks of 100 ms. One tick is subtracted because it may fire at once, and another
+ * for slack.
  */
 const leaderTrustedNs = 800 * nsPerMs;
 /**
- * A leader without a quorum steps down within two election timeouts. The new leader extends all leases to
- * cover that time.
+ * For how long a deposed leader may keep renewing leases. A leader without a quorum steps down within two
+ * election timeouts, and the new leader extends all leases to cover that time.
  */
 const deposedLeaderNs = 2500 * nsPerMs;
-/** A new leader extends leases by an election timeout, and by more if very many would expire together. */
+/**
+ * By how much a lease's deadline may exceed its TTL. A new leader extends leases by an election timeout, and
+ * by more if very many would expire together.
+ */
 const leaseSlackMs = 3000;
 /** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
@@ -151,11 +155,17 @@ const readsRemembered = 512;
 /** What a leader has sent and had acknowledged in its current term. */
 interface LeaderTermState {
   term: number;
-  /** The newest heartbeat context. Each read advances it, and contexts are ordered as strings. */
+  /**
+   * The context of the newest heartbeat that the leader has sent. The context identifies a ReadIndex round:
+   * each linearizable read advances it, and contexts are compared as strings.
+   */
   newest: ByteString;
   /**
-   * The pending reads in order of arrival. Each has its sender, its context, the newest heartbeat context
-   * before it, and every set of voters since. A retried read appears twice.
+   * The pending ReadIndex requests in order of arrival. A retried read appears twice.
+   *
+   * - `from` and `context` identify the request.
+   * - `before` is the newest heartbeat context at the time it arrived.
+   * - `voters` lists every voter configuration since it arrived.
    */
   readonly reads: {
     readonly from: number;
@@ -190,12 +200,19 @@ export class OrderingInvariants {
   /** By follower: the highest index that is known to match the log of the newest term's leader. */
   private readonly matched: { readonly term: number; index: number }[] = [];
   /**
-   * The pre-vote requests, as `member candidate term`, that arrived while the member had no recent leader.
+   * The pre-vote requests that a member may grant, because it had not recently heard from a leader when they
+   * arrived. Each is the string `member candidate term`.
    */
   private readonly allowedPreVotes = new Set<string>();
-  /** The vote and pre-vote requests, in the same form, whose candidate had an up-to-date log. */
+  /**
+   * The vote and pre-vote requests whose candidate had an up-to-date log. Each is the string `member
+   * candidate term`.
+   */
   private readonly upToDate = new Set<string>();
-  /** By member, across restarts: the log index of each proposal id that it has responded to. */
+  /**
+   * Per member: maps the id of each proposal that the member has responded to, to the proposal's log index.
+   * It is kept across restarts.
+   */
   private readonly proposals: Map<number, number>[] = [];
   /** By lease: the last TTL and deadline that were returned to its client. */
   private readonly leaseDeadlines = new Map<bigint, { readonly ttl: number; readonly untilNs: number }>();
@@ -257,7 +274,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a leader replaces a membership change with an empty entry. The client sees only a timeout.
+   * Called when a leader drops a proposed membership change by appending an empty entry instead. `isNeeded`
+   * is whether another change may have been pending, which justifies the drop. A client would see a needless
+   * drop only as a timeout.
    */
   onChangeDropped(leader: number, index: number, isNeeded: boolean): void {
     this.checkCounts.singleChanges++;
@@ -282,8 +301,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a leader appends entries from `index` on. It must already have sent them to every caught-up
-   * follower. Otherwise the next heartbeat would hide the delay.
+   * Called when a leader appends entries from `index` on. Checks that it has already sent them to every
+   * caught-up follower. This is checked directly because the next heartbeat would make the leader send them
+   * anyway, and so hide the bug.
    */
   onLeaderAppend(leader: number, term: number, index: number, voters: readonly number[]): void {
     const { acknowledged, sent } = this.leaderStateOf(leader, term);
@@ -409,8 +429,8 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a start finds `tornBytes` after the log's last complete record and truncates the log by
-   * `cutBytes`.
+   * Called when a starting member repairs its log. It found `tornBytes` after the last complete record and
+   * truncated the log by `cutBytes`, which must cover them all.
    */
   onRepaired(member: number, tornBytes: number, cutBytes: number): void {
     this.checkCounts.logFirst++;
@@ -425,7 +445,10 @@ export class OrderingInvariants {
       );
   }
 
-  /** Called when a member first acts on the log that it found at its start. */
+  /**
+   * Called when a member first relies on the log that it found at startup. Checks that it has synced the log
+   * first.
+   */
   onLogUsed(member: number, does: StructuredMessage, isSynced: boolean): void {
     this.checkCounts.syncedStart++;
     if (isSynced) return;
@@ -438,8 +461,8 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called on a rename. The new name can become durable before the file's unsynced data does (Pillai et al.
-   * 2014).
+   * Called when a member renames a file. Checks that the file was synced first, because otherwise the new
+   * name can become durable before the data does (Pillai et al. 2014).
    */
   onRename(member: number, path: string, isUnsynced: boolean): void {
     this.checkCounts.bootableDisk++;
@@ -626,7 +649,8 @@ export class OrderingInvariants {
    */
   onRenewedAtOnce(leader: number, term: number, voters: Voters): void {
     const { lastPause, heartbeatAcks } = this.leaderStateOf(leader, term);
-    // After a membership change, the required quorum is unknown.
+    // Skip the check if the leader was never paused, or if the voters have changed since the pause, which
+    // leaves the required quorum unknown.
     if (lastPause?.voters !== voters) return;
     const silent = missingAcks(leader, voters, heartbeatAcks, lastPause.before);
     if (silent.length === 0) return;
@@ -661,9 +685,11 @@ export class OrderingInvariants {
     this.checkCounts.leaseTimes++;
     for (const { id, ttl, remainingTtl, expiryMs } of leases) {
       const deadline = this.leaseDeadlines.get(id);
-      // A new leader would use the checkpointed TTL.
+      // If the lease has a checkpointed remaining TTL, a new leader would use it, so the lease could end that
+      // early.
       const endMs = remainingTtl > 0 ? Math.min(expiryMs, nowNs / nsPerMs + remainingTtl * 1000) : expiryMs;
-      // A different TTL means that the id was granted again.
+      // Compare with the deadline given to the client only if the TTL is the same. A different TTL means that
+      // the lease id was granted again.
       const earlyMs = deadline?.ttl === ttl ? deadline.untilNs / nsPerMs - endMs : 0;
       const lateMs = expiryMs - (nowNs / nsPerMs + ttl * 1000);
       if (earlyMs >= 1)
@@ -896,7 +922,10 @@ export class OrderingInvariants {
   }
 }
 
-/** Equal for watch responses that cover the same revisions. */
+/**
+ * Returns a key for comparing watch responses. Two responses have the same key if they cover the same
+ * revisions.
+ */
 function responseKey(response: WatchUpdate | null): string | null {
   if (response === null) return null;
   if (response.kind === 'canceled') return response.kind;
@@ -921,8 +950,8 @@ function sendText(response: WatchUpdate | null): StructuredMessage {
 }
 
 /**
- * Returns nothing if a quorum has acknowledged a heartbeat newer than `before`. Otherwise returns the voters
- * that have not.
+ * Returns an empty list if a quorum has acknowledged a heartbeat whose context is newer than `before`.
+ * Otherwise returns the voters that have not.
  */
 function missingAcks(
   leader: number,

@@ -72,7 +72,7 @@ interface OpenRequest {
 interface OpenV2Call {
   /** The call's number, unique within the run. */
   readonly call: number;
-  /** Takes the response of a request that came through the gateway. */
+  /** For a request that came through the gateway, the callback that receives the response. */
   readonly respond: ((response: V2Result) => void) | undefined;
   readonly bytes: number;
   readonly arrivedNs: number;
@@ -90,7 +90,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** When the member last sent a heartbeat. */
   heartbeatSentNs = -Infinity;
   confirmedCommit = 0;
-  /** A put that arrived while the member knew no leader. Cleared by the member's next proposal. */
+  /**
+   * The id of a put request that arrived while the member knew no leader, or null. The member's next proposal
+   * clears it.
+   */
   unproposed: RequestId | null = null;
   peerActivity = new PeerActivity(this.clock);
   /** By member: how many HashKV requests this member has sent to it. */
@@ -101,7 +104,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Whether the member has ever been leader. */
   private hasLed = false;
   private pausedNs = 0;
-  /** The kind of the current input. */
+  /** The kind of input that the member is handling, as an `Input` value. */
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
 
@@ -118,7 +121,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private nextRequest = 1;
   /** The id of the last request that succeeded. */
   private succeeded = 0;
-  /** The last watch stream that the member closed. */
+  /** The id of the last watch stream that the member closed. */
   private refusedStream = -1;
   private lastPeerResponse: PeerResponse | null = null;
 
@@ -219,8 +222,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * `forceNewCluster` applies only until the member has been leader. After that, discarding uncommitted
-   * entries could lose acknowledged writes.
+   * Returns the configuration for the next start. `forceNewCluster` is turned off once the member has been
+   * leader, because it discards uncommitted entries and could then lose acknowledged writes.
    */
   private startConfig(): MemberConfig {
     const config = this.bugs === this.config.bugs ? this.config : { ...this.config, bugs: this.bugs };
@@ -330,7 +333,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * An append confirms nothing unless its previous entry matches. Entries after the append may be left over
+   * Records how much of the log an incoming append confirms as matching the leader's. It confirms nothing
+   * unless its previous entry matches. It never confirms entries beyond its last one, which may be left over
    * from another term.
    */
   private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
@@ -358,13 +362,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * On a real network a member rejects messages that fail validation. Checks that this validation accepts
-   * every genuine, current message from a peer.
+   * Checks that the member's message validation accepts every genuine, current message from a peer. On a real
+   * network, the member would drop a message that fails validation.
    */
   private checkValidation(message: Message): void {
     const member = this.requireMember();
     const { type, to, term } = message;
-    // A former leader may have lost, in a restart, the entries that this response acknowledges.
+    // Skip stale messages. An append response to a former leader counts as stale, because that member may
+    // have lost the acknowledged entries in a restart.
     const isLate =
       (term > 0 && term < member.term) || (type === MessageType.appResp && member.role !== 'leader');
     if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
@@ -464,7 +469,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
         : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
-    // A request with a token may be waiting for the token's entry instead.
+    // Remember a put that is waiting for a leader. Skip requests with an auth token, which may instead be
+    // waiting for the member to apply the entry that issued the token.
     if (
       request.kind === 'put' &&
       isOpen &&
@@ -486,8 +492,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * Creates a watch stream for a process on this machine and returns its id. The process sends its frames to
-   * `frame`.
+   * Creates a watch stream for a process on this machine and returns its id. `receive` gets the member's
+   * frames. The process sends its own frames by calling the method `frame`.
    */
   createLocalStream(receive: (frame: StreamFrame) => void): number {
     const stream = this.transport.watches.allocateId();
@@ -824,7 +830,10 @@ function giveFrame(member: Member, stream: number, frame: StreamFrame): void {
 
 const clusterId = 1n;
 
-/** Members without a machine get ids above this. */
+/**
+ * A client can add a member at an address that has no simulated machine. Such members get ids above this
+ * number.
+ */
 const machinesMax = 1_000_000;
 
 /** Derives a new member's id from its peer URL, as for the initial members: http://n4:2380 is n4. */

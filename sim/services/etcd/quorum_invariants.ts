@@ -78,7 +78,7 @@ interface LogState {
    * segment.
    */
   written: number;
-  /** Whether bytes were written whose append has not been reported yet. */
+  /** Whether the disk has received WAL bytes for entries that `onAppend` has not yet been told about. */
   hasUnreportedWrite: boolean;
   durable: number;
   /** The pending syncs in start order, each with the last entry that it covers. */
@@ -89,7 +89,7 @@ interface LogState {
   readonly lostPaths: Set<string>;
 }
 
-/** A member number that has no log. */
+/** A placeholder member number for which no log is tracked. */
 const unknownMember = -1;
 
 export class DurableLogs {
@@ -151,8 +151,8 @@ export class DurableLogs {
   }
 
   /**
-   * Called when a member has read its log, which begins after `snapshotIndex`. `isWhole` is whether the page
-   * cache equals the platter, as after a power loss.
+   * Called when a starting member has read its log, which begins after `snapshotIndex`. `isWhole` is true if
+   * everything that it read is durable, as is the case after a power loss.
    */
   onRecovered(
     member: number,
@@ -167,7 +167,8 @@ export class DurableLogs {
     log.written = log.appended;
     log.hasUnreportedWrite = false;
     log.syncs.length = 0;
-    // A segment that was never renamed holds no entry and is never synced again.
+    // Forget failed syncs that no longer matter. That includes a temporary segment that was never renamed,
+    // which holds no entry and is never synced again.
     for (const path of log.lostPaths) if (isWhole || path.includes('.tmp')) log.lostPaths.delete(path);
     log.durable = isWhole ? log.appended : Math.min(log.durable, log.appended);
     for (const { index, term } of entries) log.terms[index] = term;
@@ -198,7 +199,8 @@ export class DurableLogs {
     if (sync === undefined) return;
     sync.donePath = path;
     sync.lost ||= failed;
-    // Syncs count in start order, because an earlier one may cover another file and still be pending.
+    // Process completed syncs in the order in which they started, because an earlier sync of another file may
+    // still be pending.
     while (typeof log.syncs[0]?.donePath === 'string') this.onNextDone(log);
   }
 

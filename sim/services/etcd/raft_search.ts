@@ -78,7 +78,7 @@ interface PathNode {
   readonly action: Action;
 }
 
-/** A world in the search frontier. */
+/** A global state that the search has reached but not yet expanded, with the path that led to it. */
 interface Visit {
   readonly world: World;
   readonly pathNode: PathNode | null;
@@ -121,7 +121,10 @@ class Exploration {
     return this.seen.size >= this.options.statesMax || !this.options.shouldContinue();
   }
 
-  /** Expands a world. Returns false if it finds a violation. */
+  /**
+   * Applies every enabled action to a global state, and adds the new states to `next`. Returns false if an
+   * action violates an invariant.
+   */
   private visit({ world, pathNode: from }: Visit, next: Visit[]): boolean {
     for (const action of this.worlds.actionsIn(world)) {
       this.transitions++;
@@ -187,7 +190,7 @@ function put(places: Int32Array, high: number, low: number): boolean {
   return true;
 }
 
-// --- worlds
+// --- global states
 
 /**
  * The maximum count of each kind of action on one path. Deliveries and syncs are limited only by the depth.
@@ -207,14 +210,17 @@ export interface World {
   readonly past: Past;
 }
 
-/** A component of a world. It has a digest, as two halves, for each renumbering of the members. */
+/**
+ * A component of a global state: a member's state, a message in flight or the history summary. `digests`
+ * holds its 64-bit digest, as two halves, under each renumbering of the members.
+ */
 interface Part {
   readonly digests: readonly number[];
 }
 
 /** The state of one member. */
 interface Member extends Part {
-  /** Never mutated. Actions run on clones. */
+  /** The member's Raft node. It is never mutated: each action runs on a clone. */
   readonly node: ExploredNode;
   readonly log: readonly string[];
   readonly steps: Map<Action, Step | string>;
@@ -222,11 +228,14 @@ interface Member extends Part {
 
 interface InFlightMessage extends Part {
   readonly arrival: Action;
-  /** Delivers the message and also keeps it in flight. */
+  /** The action that delivers the message and also keeps it in flight, so that it can arrive again. */
   readonly duplicate: Action;
 }
 
-/** The history that the invariants and the bounds need. */
+/**
+ * A summary of the path to a global state, with what the invariants and the action bounds need to know about
+ * it.
+ */
 interface Past extends Part {
   /** The leader of each term, or 0. */
   readonly leaders: readonly number[];
@@ -249,7 +258,7 @@ interface Committed {
 interface Action {
   readonly at: number;
   readonly text: string;
-  /** The bound that the action counts against. */
+  /** Which count in `ExploreBounds` this action uses up, or null if the action is unlimited. */
   readonly spends: keyof ExploreBounds | null;
   /** Applies the action to the node. Returns the messages that it sends. */
   readonly act: (node: ExploredNode) => readonly Message[];
@@ -414,7 +423,8 @@ export class Worlds {
 
   private past(leaders: readonly number[], committed: readonly Committed[], spent: ExploreBounds): Past {
     return intern(this.pasts, wholeText([leaders, committed, spent]), () => {
-      // The commit terms are left out: members cannot observe them, so they do not affect later states.
+      // The digest leaves out the term in which each entry was committed. Members cannot observe that term,
+      // so it does not affect later states.
       const entries = committed.map(({ entry }) => entry);
       const digests = this.digests((names) =>
         wholeText([leaders.map((leader) => names[leader]), entries, spent]),

@@ -12,7 +12,10 @@ import * as session from '../../../core/client/recipes/session.ts';
 import * as stm from '../../../core/client/recipes/stm.ts';
 import { script, watchCalls } from '../../world/script.ts';
 
-/** Returns a constructor whose instances are watched. The class itself is unchanged. */
+/**
+ * Wraps a recipe class so that calling one of its instances' methods without `yield*` is reported as an
+ * error. The original class is unchanged.
+ */
 function watchInstances<Class extends new (...args: never[]) => object>(recipe: Class): Class {
   return new Proxy(recipe, {
     construct: (target, args, subclass) => watchCalls(Reflect.construct(target, args, subclass) as object),

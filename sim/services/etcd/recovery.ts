@@ -46,8 +46,8 @@ const readEveryMs = 500;
 const stopTimeoutMs = 5000;
 
 /**
- * The cluster's part of the recovery phase and of the final reads. The runner calls the methods in this
- * order.
+ * Runs the recovery phase and the final reads for an etcd cluster. The scenario runner calls the methods in
+ * the order in which they are declared.
  */
 export class Recovery {
   /** Null until the final reads are done. */
@@ -66,7 +66,8 @@ export class Recovery {
     const { clients, violations, world } = cluster;
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
-    // This partition is not in the fault schedule, so it must not affect other services.
+    // The quorum check partitions the network without recording that in the fault schedule. Run it only if
+    // etcd is the only service, so that the partition cannot affect other services.
     if (violations.length === 0 && world.machines === world.shared.sizes.machines)
       this.quorumStall = quorumAlone(cluster, workloadContinues || clients.length === 0);
   }
@@ -414,7 +415,10 @@ function silentWatch(cluster: Cluster): StructuredMessage | null {
   });
 }
 
-/** Returns the last revision with an event that the watch should have received but has not, or 0. */
+/**
+ * Returns the last revision at which the watch should have received an event but did not, or 0 if it has
+ * missed none.
+ */
 function missingRevision(cluster: Cluster, { request, responses }: RecordedWatch): number {
   const store = runningMembers(cluster)[0]?.member.store;
   const created = responses[0]?.response;

@@ -7,7 +7,10 @@ import type { Cluster, TracedViolation } from './cluster.ts';
 import type { RecoveryResult } from './recovery.ts';
 import { invariantGuarantees, type InvariantName, causeInvariants } from './invariants.ts';
 
-/** `end` is null before the final reads. */
+/**
+ * Reports the results of the cluster's invariant and recovery checks. `end` is the result of the recovery
+ * phase, or null if the final reads have not run.
+ */
 export function reportProperties(cluster: Cluster, end: RecoveryResult | null): CheckReport {
   const { atlas, safetyLostNs } = cluster.faultContext.copies;
   // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
@@ -20,7 +23,10 @@ export function reportProperties(cluster: Cluster, end: RecoveryResult | null): 
   };
 }
 
-/** Effects, such as a lost entry, come before the violations that explain them. */
+/**
+ * Converts invariant violations for the report. Those that show harm, such as a lost entry, are listed before
+ * those that only explain how it happened.
+ */
 function invariantViolations(seen: readonly TracedViolation[]): Violation[] {
   const isCause = ({ invariant }: TracedViolation): boolean => causeInvariants.has(invariant);
   const inOrder = [...seen.filter((each) => !isCause(each)), ...seen.filter(isCause)];

@@ -76,15 +76,16 @@ export interface ResponseContext {
   /** The time since the request arrived, or Infinity if the member's clock is wrong. */
   readonly waitedNs: number;
   readonly isRemoved: boolean;
-  /** Null if the member's clock is wrong. */
+  /** When the member last heard from each peer. Null if the member's clock is wrong. */
   readonly peerActivity: PeerActivity | null;
   /** How long the cluster has been free of faults. */
   readonly stableForNs: number;
 }
 
 /**
- * Tracks when a process last received anything from each peer. A raft message must count as activity for the
- * member, while a peer call or response may or may not.
+ * Tracks when a member last received anything from each peer, to check the member's own view of which peers
+ * are active. The member must count a Raft message as activity. It may or may not count a peer call or its
+ * response.
  */
 export class PeerActivity {
   private readonly clock: Pick<Clock, 'nowNs'>;
@@ -123,7 +124,8 @@ export class PeerActivity {
 type Reason = (at: ResponseContext, request: ClientRequest) => boolean;
 
 const isLate: Reason = ({ config, waitedNs }, { kind }) =>
-  // A promotion times out as soon as the leader is unreachable.
+  // A timeout is always justified for a learner promotion, which times out as soon as the leader is
+  // unreachable.
   kind === 'member_promote' || waitedNs >= config.requestTimeoutMs * nsPerMs;
 
 /** For each error, the condition that justifies it. */
@@ -158,7 +160,8 @@ const reasons = new Map<ErrorResponse, Reason>([
   [errors.timeoutConnectionLost, (at, request) => isLate(at, request) && !allVotersActive(at, at.waitedNs)],
   [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
   [errors.memberNotEnoughStarted, (at, request) => mayBeForwarded(at, request) || costsQuorum(at, request)],
-  // After a fault ends, each link is probed within about a second.
+  // "Unhealthy cluster" is justified only shortly after a fault, because members probe each link within about
+  // a second after the fault ends.
   [
     errors.unhealthy,
     (at) =>
@@ -189,8 +192,9 @@ export function requiredRejection(
 ): ErrorResponse | null {
   const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
   const { alarms, auth } = at.state;
-  // A request with a token may wait for the token's entry, even if auth appears to be off. Alarms are checked
-  // only when the entry is applied.
+  // The rejections below must be immediate only without auth. A request with a token may first wait for the
+  // log entry that issued the token, even if auth appears to be off. If an alarm is already raised, it is
+  // checked only when the request's entry is applied.
   const isAtOnce = !auth.enabled && !isSigned;
   if (isAtOnce && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
   if (isAtOnce && at.config.strictReconfiguration && costsQuorum(at, request))
@@ -203,8 +207,9 @@ export function requiredRejection(
 const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
 
 /**
- * Returns the error that an active alarm requires. Writes get their response when they are applied, so the
- * current alarms count. As in etcd 3.4, puts in nested txns are not inspected.
+ * Returns the error with which an active alarm forces the member to reject this request, or null. A write
+ * gets its response when it is applied, so the current alarms are the ones that count. As in etcd 3.4, puts
+ * in nested txns are not inspected.
  */
 function rejectionByAlarm(
   { state: { alarms } }: ResponseContext,
@@ -293,7 +298,10 @@ function promotesLaggard({ member, state, config }: ResponseContext, request: Cl
   return learner?.isLearner === true && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
 }
 
-/** Represents a watch here, because learners reject both this request and watches for the same reasons. */
+/**
+ * A stand-in request for checking why a watch stream was rejected. Members reject this request and watches
+ * for the same reasons.
+ */
 export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;
 
 function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
@@ -487,7 +495,10 @@ export class ResponseInvariants {
       if (refusal.message === message) this.onRefusal(at.config.id, 'watch', message, reason(at, likeWatch));
   }
 
-  /** `bytes` is the size of the request's path and value. */
+  /**
+   * Checks that a member did not reject a small v2 request as too large or for lack of space. `bytes` is the
+   * size of the request's path and value.
+   */
   onV2Refusal({ state, config }: ResponseContext, bytes: number, refusal: ErrorResponse): void {
     if (refusal !== errors.noSpace && refusal !== errors.requestTooLarge) return;
     const isSmall = bytes < smallV2RequestBytes && state.v2.treeBytes < smallV2TreeBytes;
@@ -592,7 +603,7 @@ export class Attempts {
   private readonly isFixed: boolean;
   /** Whether an earlier attempt may have taken effect. */
   private isOpen = false;
-  /** Since when the client could have retried, or Infinity if it should not retry. */
+  /** The time since which the client has been free to retry the call, or Infinity if it should not retry. */
   private idleNs = Infinity;
 
   /** `isFixed` is whether the call is pinned to one member. */
@@ -622,7 +633,9 @@ export class Attempts {
           );
   }
 
-  /** A null `response` means that the connection was refused. */
+  /**
+   * Records the response to the attempt in flight. A null `response` means that the connection was refused.
+   */
   onResponse(response: ClientResponse | null, nowNs: number): void {
     this.inFlight = null;
     if (response !== null) {
@@ -633,7 +646,7 @@ export class Attempts {
     if (this.mayRepeat && !this.isFixed) this.idleNs = nowNs;
   }
 
-  /** Checks a lease keeper's state after the response to its renewal. */
+  /** Checks that a lease's keep-alive loop set its deadline from the TTL in the renewal's response. */
   onRenewed(ttlSeconds: number, keeper: KeeperState): CallProblem | null {
     const isIgnored = keeper.kind === 'kept' && keeper.untilNs !== this.callNs + ttlSeconds * nsPerSecond;
     return isIgnored

@@ -70,13 +70,13 @@ export interface RunFacts {
   readonly snapshotsSaved: number;
   /** Snapshots that members installed from a leader. */
   readonly snapshotsInstalled: number;
-  /** Starts that replaced the backend with that of a previously received snapshot. */
+  /** Member starts that replaced the backend with the database of a snapshot received before the restart. */
   readonly snapshotsFoundAtBoot: number;
   /** Watches resumed on a new stream. */
   readonly watchesResumed: number;
-  /** Hostile requests that succeeded, and those that were rejected. */
+  /** Fuzzed requests (from the `hostile` fault) that succeeded. */
   readonly hostileDone: number;
-  /** Hostile requests that the cluster rejected. */
+  /** Fuzzed requests (from the `hostile` fault) that the cluster rejected. */
   readonly hostileRefused: number;
 }
 
@@ -103,7 +103,10 @@ export interface WorkloadClient {
   readonly random: RandomStream;
   /** The full etcd API. Keys and values are byte strings. */
   readonly etcd: EtcdClient;
-  /** Whether the workload phase is over and the script should finish (only with `windDownMs`). */
+  /**
+   * Whether the workload phase is over, so that the script should finish. It becomes true only if the
+   * scenario sets `windDownMs`.
+   */
   readonly over: boolean;
   /**
    * Runs one v2 API operation on a member, as a program on that member's machine would. It is recorded for

@@ -1,6 +1,7 @@
 /**
- * etcd as a service. It brings its invariants, history checkers, faults and settings to any scenario. Members
- * exchange typed messages on the world's links, so a run needs neither TCP nor Node.
+ * etcd as a service that any scenario can include, together with its invariants, history checkers, faults and
+ * settings. Members exchange message objects over the simulated links, so a run needs neither the TCP model
+ * nor the Node runtime.
  */
 import * as z from 'zod';
 import { emptyByteString, toText } from '../../../core/base/bytes.ts';
@@ -39,24 +40,33 @@ export interface EtcdOptions extends MemberSettings {
   readonly membersMin?: number;
   /** Machines that the nemesis can add to the cluster, numbered after the members (default 0). */
   readonly spares?: number;
-  /** While a member is down, its raft messages reach the corresponding spare (default false). */
+  /**
+   * Whether a spare machine receives the Raft messages addressed to its corresponding member while that
+   * member is down (default false).
+   */
   readonly sparesTakeOver?: boolean;
   /**
    * Whether to inject triggered faults in addition to the nemesis: faults right after a member does something
    * risky (default false).
    */
   readonly triggeredFaults?: boolean;
-  /** Limits that differ from etcd's. With `drawn`, half of all seeds draw some (default: none). */
+  /**
+   * Overrides for internal limits such as queue and batch sizes (default: none). With `drawn`, half of all
+   * seeds choose some overrides at random.
+   */
   readonly knobs?: Knobs | 'drawn';
 }
 
-/** What properties read as `services.etcd`. */
+/** The cluster's state, which a scenario's properties read as `services.etcd`. */
 export interface EtcdState {
   /** Counts of what has happened, for coverage goals. */
   readonly facts: RunFacts;
   /** The running leader with the highest term, or 0. */
   readonly leader: number;
-  /** The keys with this prefix and their values, on the running member that has applied the most. */
+  /**
+   * Returns the keys with this prefix and their values, read from the running member with the highest applied
+   * index.
+   */
   readonly keys: (prefix?: string) => Record<string, string>;
 }
 
@@ -134,11 +144,12 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     membersMin,
     ...(spares !== undefined && { spares }),
     namePrefix: 'n',
-    // A member's raft id is its machine number, which spares the fast path a lookup for every message.
+    // Number etcd's machines first, so that a member's Raft id equals its machine number. That avoids a
+    // lookup for every message.
     numberedFirst: true,
     hasRoles: true,
     faultsDuringBoot: true,
-    // The final reads wait for exactly as long as the cluster needs.
+    // No fixed recovery time is needed, because the final reads wait until the cluster has recovered.
     recoveryMs: 0,
     faults: etcdFaults,
     bugs: bugIds,
@@ -177,7 +188,9 @@ export function withEtcdOptions(scenario: EtcdScenario, options: EtcdOptions): E
   return { ...scenario, machines: { etcd: etcd({ ...scenario.machines.etcd.options, ...options }) } };
 }
 
-/** Returns the cluster of a world, for tools that look inside its members. Null if it has none. */
+/**
+ * Returns a run's etcd cluster, for tools that inspect its members. Returns null if the scenario has no etcd.
+ */
 export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
   return clusters.get(world) ?? null;
 }
@@ -211,7 +224,8 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
       ...(Object.keys(knobs).length > 0 && { knobs }),
       ...(records && { imported: records }),
     },
-    // The cluster version is the first thing that a new leader commits.
+    // The cluster is ready once every member knows the cluster version, which is the first thing that a new
+    // leader commits.
     isReady: () =>
       cluster.members.every(
         (number) => typeof cluster.processes[number - 1]?.member?.state?.membership.version === 'string',

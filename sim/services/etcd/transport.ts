@@ -44,7 +44,10 @@ export interface RequestEnvelope {
   readonly operation: number;
   readonly request: ClientRequest;
   readonly token: ByteString | undefined;
-  /** Takes the response instead of the network, if the request came through the member's gateway. */
+  /**
+   * Set if the request came through the member's gateway. The response is then passed to this callback
+   * instead of being sent over the network.
+   */
   readonly respond?: (response: ClientResponse) => void;
 }
 
@@ -72,7 +75,10 @@ interface InFlightItem {
   readonly payload: unknown;
 }
 
-/** A held message, with what is needed to deliver it when the link is healed. */
+/**
+ * A message that a `hold` fault is keeping on its link, with the data needed to deliver it when the link is
+ * healed.
+ */
 interface HeldItem extends InFlightItem {
   /** The message's traffic class. */
   readonly trafficClass: number;
@@ -371,8 +377,8 @@ function messageOf(payload: unknown): Message {
 }
 
 /**
- * Decodes the bytes to check that the decoder throws nothing but a ProtobufError, which would crash the
- * receiver.
+ * Runs the message decoder on damaged bytes. A ProtobufError is expected and ignored. Any other exception
+ * propagates, because it would crash a real receiver.
  */
 function tryDecode(bytes: Uint8Array): void {
   try {
@@ -430,14 +436,20 @@ class Corruption {
     else if (kind !== Ev.snapshot) this.resetMessages(from, to);
   }
 
-  /** Members use one connection per direction. */
+  /**
+   * Resets the connection from one member to another, which loses the messages in flight on it. The opposite
+   * direction has its own connection.
+   */
   private resetMessages(from: number, to: number): void {
     this.loseWaiting((kind, target, b) => {
       return (kind === Ev.message || kind === Ev.messageCopy) && target === to && b === from;
     });
   }
 
-  /** A client has one connection to a member, which carries its requests, responses and watch streams. */
+  /**
+   * Resets the one connection between a client and a member, which loses its requests and responses in flight
+   * and breaks its watch streams.
+   */
   private resetCalls(client: number, member: number): void {
     this.loseWaiting(
       (kind, target, b) =>

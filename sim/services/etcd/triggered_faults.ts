@@ -31,9 +31,12 @@ interface TriggeredFault {
   readonly script: FaultScript;
   /** The percentage of runs in which this fault is armed. */
   readonly percent: number;
-  /** The most occurrences of the trigger that are skipped first. */
+  /**
+   * The fault skips a random number of occurrences of its trigger before it fires. This is the maximum of
+   * that number.
+   */
   readonly skipMax: number;
-  /** The fault starts at a random delay of up to this long after the trigger. */
+  /** The maximum of the random delay between the trigger and the start of the fault. */
   readonly withinMs: number;
   /** The smallest cluster that the fault applies to. */
   readonly membersMin?: number;
@@ -66,8 +69,8 @@ const triggeredFaults: readonly TriggeredFault[] = [
   { trigger: 'snapshotSaved', script: forceSnapshot, percent: 20, skipMax: 5, withinMs: 1000 },
   { trigger: 'fragment', script: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
   { trigger: 'watchFromPast', script: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
-  // A second chance, because few scenarios change the membership and the target is often the member that
-  // leaves.
+  // The same fault again, at a later membership change. Few scenarios change the membership, and the fault
+  // often hits the member that is leaving, so one attempt is not enough.
   {
     trigger: 'change',
     script: stallBeforeConfChange,
@@ -137,7 +140,10 @@ const triggeredFaults: readonly TriggeredFault[] = [
   },
 ];
 
-/** The percentage of runs in which failpoints are armed, and the most that are armed, all on one member. */
+/**
+ * The percentage of runs in which failpoints are armed, and the maximum number of failpoints that are armed.
+ * All of them are on the same member.
+ */
 const failpointsPercent = 20;
 const failpointsMax = 3;
 
@@ -274,8 +280,8 @@ function* pauseLeader(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Isolates a leader so that it gets unreplicated entries. After healing, replays recent appends and responses
- * repeatedly.
+ * Isolates a leader so that its log gains entries that are not replicated. After healing the partition,
+ * repeatedly replays recent appends and their responses.
  */
 function* replayOldMessages(nemesis: EtcdNemesis, member: number): Script {
   isolate(nemesis, member);
@@ -308,9 +314,12 @@ function* longTail(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Crashes the next leader too, so that the old leader campaigns with its tail. With `isAlone`, the second
- * leader's entries are not replicated either, so the old leader can win and then meets a log of a later term
- * (Raft paper, figures 7 and 8). Otherwise it must lose, although its log is longer.
+ * Continues `longTail`: gives the next leader new entries and crashes it, so that the old leader campaigns
+ * with its unreplicated log tail.
+ *
+ * If `isAlone` is true, the second leader's entries are not replicated either. The old leader can then win,
+ * and later finds a log with entries of a newer term (Raft paper, figures 7 and 8). Otherwise the old leader
+ * must lose, although its log is longer.
  */
 function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Script {
   const others = nemesis.peers(member);
@@ -330,15 +339,15 @@ function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Scri
 }
 
 /**
- * Stalls a follower's disk while it receives committed entries, followed by entries that no other follower
- * has. The next leader replaces those before they are written. This needs a quorum without the follower and
- * the old leader.
+ * Makes a new leader overwrite entries that a follower has received but not yet written. It stalls the
+ * follower's disk while the follower receives committed entries, followed by entries that no other follower
+ * has. The cluster must be large enough to have a quorum without the follower and the old leader.
  */
 function* replaceUnwrittenEntries(nemesis: EtcdNemesis, member: number): Script {
   const [slow] = nemesis.some(1, nemesis.followers());
   if (nemesis.leader() !== member || slow === undefined) return;
-  // With this partition the follower's disk goes idle, and both kinds of entries arrive in one append and are
-  // written together. Without it, they queue behind a write.
+  // Usually partition the follower first, so that its disk goes idle and then receives the committed and
+  // uncommitted entries in one write. Without the partition, the entries queue behind an earlier write.
   if (nemesis.random.chance(3, 4)) nemesis.partitionOneWay([member], [slow]);
   yield* nemesis.sleep(20);
   if (!nemesis.stallDisk(slow)) return nemesis.release([member], [slow]);
@@ -371,7 +380,10 @@ function* failedTransfers(nemesis: EtcdNemesis): Script {
   reconnect(nemesis, transferee);
 }
 
-/** Isolates a running member for so many entries that a snapshot must replace its in-memory state. */
+/**
+ * Isolates a running member while the leader appends so many entries that the member can only catch up from a
+ * snapshot.
+ */
 function* forceSnapshot(nemesis: EtcdNemesis, member: number, ...also: readonly number[]): Script {
   for (const each of [member, ...also]) isolate(nemesis, each);
   yield* nemesis.sleepBetween(500, 3000);
@@ -460,7 +472,7 @@ function* brokenStreams(nemesis: EtcdNemesis, member: number): Script {
   yield* restartSoon(nemesis, member);
 }
 
-/** Isolates the member briefly: what it just sent is lost, but no timeout fires. */
+/** Isolates the member briefly, so that the messages it just sent are lost but no timeout fires. */
 function* briefPartition(nemesis: EtcdNemesis, member: number): Script {
   isolate(nemesis, member);
   yield* nemesis.sleepBetween(5, 100);

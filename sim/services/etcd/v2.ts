@@ -1,6 +1,7 @@
 /**
- * Workloads for etcd's v2 API. They run on a member's machine, with no network in between. Their operations
- * and watches are recorded as client notes, which the v2 checkers read.
+ * Lets workloads use etcd's v2 API. Calls run directly on a member's machine, with no network in between.
+ * Operations and watches are recorded as client notes (data records with a topic, see `WorkloadClient.note`),
+ * which the v2 checkers read.
  */
 import { type ByteString, fromText, toText } from '../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
@@ -25,8 +26,8 @@ import { type Script, until } from '../../world/script.ts';
 import { epochNs } from '../../world/time.ts';
 
 /**
- * The note topics for an operation's invocation and its result. An operation without a result may have taken
- * effect.
+ * The topics of the client notes that record a v2 operation's invocation and its result. An operation with no
+ * recorded result may have taken effect.
  */
 const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
 
@@ -135,7 +136,10 @@ function responseOf(response: Extract<V2Result, { readonly kind: 'event' | 'erro
   };
 }
 
-/** `listed` is whether to include a directory's children. */
+/**
+ * Converts a node of the v2 store to the form that the history records. `listed` is whether to include a
+ * directory's children.
+ */
 function viewOf(node: NodeView, listed: boolean): V2NodeView {
   const { dir, createdIndex, modifiedIndex } = node;
   return {
@@ -170,7 +174,7 @@ export type V2WatchStart =
 
 /** An open v2 watch. */
 export interface OpenV2Watch {
-  /** The watch's id in the notes. */
+  /** The id under which the watch and its events are recorded in the run's client notes. */
   readonly id: number;
   /** The store's index when the watch began (X-Etcd-Index). */
   readonly etcdIndex: number;
@@ -185,8 +189,8 @@ export interface OpenV2Watch {
 }
 
 /**
- * The note topics of a watch. The simulator records `skipped`, because a client cannot tell that a snapshot
- * skipped some changes.
+ * The topics of the client notes that record a v2 watch. The simulator itself records `skipped`, because a
+ * client cannot tell that an installed snapshot made its watch miss changes.
  */
 export const v2WatchTopics = {
   requested: 'v2-watch-request',

@@ -25,7 +25,7 @@ export interface WorldOptions {
    * The number of spare machines. They are numbered after the members and run nothing until they are added.
    */
   readonly spares?: number;
-  /** See `EtcdOptions`. */
+  /** Whether a spare receives a member's Raft messages while that member is down (see `EtcdOptions`). */
   readonly sparesTakeOver?: boolean;
   readonly bugs: BugSwitches;
   readonly member?: MemberSettings;
@@ -37,10 +37,10 @@ export interface WorldOptions {
 /** An event on a member that can start a triggered fault. */
 export type Trigger =
   | 'vote'
-  /** The member voted in a term that it already knew. */
+  /** The member granted a vote in a term that it had already entered, so only its vote changed. */
   | 'lateVote'
   | 'lead'
-  /** The member has read its disk. */
+  /** The member has started and has read its state from disk. */
   | 'start'
   /** A sync of the member's log has begun. */
   | 'sync'
@@ -58,15 +58,21 @@ export type Trigger =
   | 'lease'
   /** The member has sent a fragment of a watch response. */
   | 'fragment'
-  /** The member has accepted a watch that must catch up. */
+  /** The member has accepted a watch that starts at a past revision. */
   | 'watchFromPast'
   /** The member crashed at a failpoint. */
   | 'failpoint';
 
-/** A quarter of all runs send every message through its wire encoding. */
+/**
+ * The probability that a run uses wire mode, in which every Raft message is encoded to bytes and decoded
+ * again: one in four.
+ */
 const wireModeShare = [1, 4] as const;
 
-/** The cluster's own state, and direct references to the parts of the world that its hot paths use. */
+/**
+ * The state that all parts of one etcd cluster share. It also holds direct references to the scheduler, trace
+ * and network of the enclosing simulation (`shared`), for speed.
+ */
 export class World {
   readonly shared: SharedWorld;
   readonly scheduler: SharedWorld['scheduler'];
@@ -86,8 +92,8 @@ export class World {
   /** How often each kind of crash point has occurred on any member (see observation.ts). */
   readonly crashPointCounts = new Map<string, number>();
   /**
-   * Requests that arrived since this time have not been affected by any fault, as of the last liveness poll.
-   * A start or a membership change resets it at once.
+   * The time since which the cluster has been free of faults, as of the last liveness poll. It is reset at
+   * once when a member starts or the membership changes.
    */
   stableSinceNs = Infinity;
   /** When an alarm was last raised or cleared on any member. */
@@ -293,7 +299,10 @@ export class AdminResults {
     return text;
   }
 
-  /** Returns null while there is no response. One may never arrive. */
+  /**
+   * Returns `ok` or the error's text for one of the simulator's own requests, or null if there is no response
+   * yet. The response may never arrive.
+   */
   resultOf(call: number): string | null {
     return this.results.get(call) ?? null;
   }
@@ -328,9 +337,9 @@ export function recordOf({ node, cluster, directories, files }: ImportedDirector
 }
 
 /**
- * Returns the prefix of the clients' keys in a run on imported directories. The imported data is not in the
- * history, so clients must use fresh keys. The prefix contains the directories' checksums, so they cannot
- * already hold it.
+ * Returns the prefix for the clients' keys in a run on imported data directories. The imported data is not in
+ * the history, so clients must use fresh keys. The prefix includes the directories' checksums, so no imported
+ * key can already have it.
  */
 export function clientPrefix(records: readonly ImportedRecord[]): string {
   return `detcd/${records.map((record) => record.crc32c).join('-')}/`;

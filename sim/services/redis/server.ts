@@ -21,7 +21,7 @@ import { fastFailover } from '../../../scenarios/models/redis_scenarios.ts';
 import type { RedisCalls } from './service.ts';
 
 const ports = { clients: 6379, peers: 16_379, sentinel: 26_379 };
-/** A connection between two servers is reopened after this much silence. */
+/** A connection between two Redis servers is reopened if it receives nothing for this long. */
 const silenceMs = 2000;
 
 interface Node {
@@ -118,7 +118,7 @@ function sender(addresses: readonly string[]): Machine['send'] {
 
 class ErrorReply extends Error {}
 
-/** A symbol is a simple string, such as OK. */
+/** A reply to a Redis command. A symbol stands for a RESP simple string, such as OK. */
 type Reply = string | number | boolean | symbol | null | undefined | ErrorReply | readonly Reply[];
 const ok = Symbol('OK');
 
@@ -132,7 +132,7 @@ function encoded(reply: Reply, isResp3: boolean): string {
   return `${mark}${reply.length / (mark === '%' ? 2 : 1)}\r\n${reply.map((each) => encoded(each, isResp3)).join('')}`;
 }
 
-/** The RESP3 type marker of arrays that are maps or push messages. */
+/** Maps the arrays that represent RESP3 maps or push messages to their type marker, `%` or `>`. */
 const marks = new WeakMap<object, string>();
 const asMap = (list: Reply[]): Reply => (marks.set(list, '%'), list);
 const asPush = (list: Reply[]): Reply => (marks.set(list, '>'), list);
@@ -234,7 +234,10 @@ class Connection {
     return true;
   }
 
-  /** Lets `work` read or change a collection. An empty collection is deleted. */
+  /**
+   * Passes the hash, list or set at `key` to `work`, which may read or change it, and stores any change. As
+   * in Redis, the key is deleted if the collection becomes empty.
+   */
   private within<Items extends Iterable<Reply>>(
     key: string,
     type: Type,
@@ -329,7 +332,10 @@ function remove(client: Connection, ...keys: string[]): number {
   return countOf(keys, (key) => client.find(key) !== null && client.put(key, null));
 }
 
-/** Sends one reply per channel. */
+/**
+ * Implements SUBSCRIBE and UNSUBSCRIBE, which reply once per channel. It sends all replies but the last, and
+ * returns the last.
+ */
 function subscription(client: Connection, verb: 'subscribe' | 'unsubscribe', channels: string[]): Reply {
   const replies = channels.map(
     (channel) => (

@@ -19,7 +19,9 @@ export interface RedisOptions {
   readonly members?: number;
 }
 
-/** The calls that a server has besides its system calls. */
+/**
+ * The calls that a Redis server's process can make on the simulator, in addition to the usual system calls.
+ */
 export interface RedisCalls {
   /** The machine numbers of all servers. */
   members(): readonly number[];

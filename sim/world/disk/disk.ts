@@ -42,12 +42,16 @@ import {
 export interface DiskHost {
   nowNs(): number;
   /**
-   * Schedules a call of the disk's `completeSync(id)` at `atNs`. For one file, `atNs` never decreases from
-   * call to call, so a scheduler that breaks ties in FIFO order preserves the order of submission.
+   * Schedules a call of the disk's `completeSync(id)` at `atNs`. For any one file, `atNs` never decreases
+   * from call to call. Its syncs therefore complete in the order of submission if the scheduler breaks ties
+   * in FIFO order.
    */
   scheduleCompletion(id: number, atNs: number): void;
   onWrite(path: string, offsetBytes: number, lengthBytes: number): void;
-  /** `bytes` is the amount that this sync will make durable. For `syncDirectory`, `path` is the directory. */
+  /**
+   * Called when a sync starts. `bytes` is the amount of data that it will make durable. For `syncDirectory`,
+   * `path` is the directory.
+   */
   onSyncStart(id: number, path: string, bytes: number): void;
   onSyncDone(id: number, path: string, error: DiskErrorCode | null): void;
   onRename(from: string, to: string): void;
@@ -110,7 +114,8 @@ export class VirtualDisk implements Disk {
 
   truncate(path: string, sizeBytes: number): void {
     const file = this.existing(path);
-    // A pending sync must not persist the zeros that truncation leaves, so its bytes are made durable early.
+    // Truncation zeroes the removed bytes in the page cache. A pending sync must not persist those zeros, so
+    // make its data durable now.
     for (const sync of this.syncs) {
       if (sync.file !== file || sync.hardened) continue;
       file.harden(sync.ranges, sync.size);
@@ -263,8 +268,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Evicts a sector that was corrupted on the platter from the page cache, unless the sector is dirty or
-   * being synced.
+   * Evicts a sector from the page cache, so that reads see its corrupted durable copy. Does nothing if the
+   * sector is dirty or being synced.
    */
   private evict({ file, sector }: Sector): void {
     const isBeingSynced = this.syncs.some(
@@ -334,13 +339,14 @@ export class VirtualDisk implements Disk {
     this.host.onFault('stall', '', 0, 0, -1);
   }
 
-  /** Reads fail during a stall, so a member that is starting must wait. */
+  /** Whether the disk is stalled. Reads fail during a stall, so a member that is starting must wait. */
   get stalled(): boolean {
     return this.isStalled;
   }
 
   /**
-   * Ends a stall. Pending syncs complete in order, now or when the last of them was due, whichever is later.
+   * Ends a stall. All pending syncs complete in order, either now or at the latest time at which any of them
+   * was due, whichever is later.
    */
   release(): void {
     if (!this.isStalled) return;
@@ -388,7 +394,10 @@ export class VirtualDisk implements Disk {
     return file.readStale(offsetBytes, lengthBytes, sector);
   }
 
-  /** Reads a whole file from the page cache for a checker: no fault applies. Null if it does not exist. */
+  /**
+   * Reads a whole file from the page cache, bypassing all injected faults, for use by checkers. Returns null
+   * if the file does not exist.
+   */
   peek(path: string): Uint8Array | null {
     const file = this.names.file(path);
     return file === null ? null : file.read(0, file.size);
@@ -495,7 +504,7 @@ interface PendingSync {
   readonly target: VirtualFile | VirtualDirectory;
   /** When the sync is due to complete. */
   doneNs: number;
-  /** Null for a directory. */
+  /** The file being synced, or null if the target is a directory. */
   readonly file: VirtualFile | null;
   readonly ranges: Ranges;
   readonly size: number;
@@ -512,7 +521,9 @@ interface PendingSync {
   rescheduled: boolean;
 }
 
-/** Copies a pending sync for a cloned disk, whose files `copyNode` copies. */
+/**
+ * Copies a pending sync for a cloned disk. `copyNode` maps each file and directory to its copy on that disk.
+ */
 function copySync(sync: PendingSync, copyNode: CopyNode): PendingSync {
   return {
     ...sync,
@@ -579,8 +590,8 @@ function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutc
 }
 
 /**
- * The kernel writes back each file separately, so one file can be fully up to date while a file written
- * earlier is stale.
+ * Applies a `tear` crash to one file: randomly keeps all its unsynced data, drops all of it, or decides per
+ * sector. Each file is decided separately because the kernel writes files back independently.
  */
 function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
   const draw = file.hasUnsynced() ? random.below(6) : 0;
@@ -589,7 +600,7 @@ function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void
   else file.crashTearing(random, counts);
 }
 
-// Tearing gets half of the draws because it finds the most bugs.
+// Picks the mode of a `random` crash. `tear` gets half of the probability because it finds the most bugs.
 export function drawMode(random: Random): CrashMode {
   const draw = random.below(4);
   return draw === 0 ? 'keep' : draw === 1 ? 'drop' : 'tear';
@@ -622,7 +633,7 @@ class FaultStreams {
   }
 }
 
-/** The location of a sector on the platter. */
+/** The location of a sector in a file's durable contents. */
 interface Sector {
   readonly file: VirtualFile;
   readonly sector: number;
@@ -691,7 +702,7 @@ function hardenMisdirected(
   return { from: { file, sector: victim }, to };
 }
 
-/** Flips one bit on the platter. Returns false if the bit is beyond the end of the file. */
+/** Flips one bit in a file's durable contents. Returns false if the bit is beyond the end of the file. */
 function flipPlatterBit(file: VirtualFile, bit: number): boolean {
   const at = Math.floor(bit / 8);
   if (at >= file.platterSize) return false;

@@ -24,7 +24,7 @@
  */
 import { assert } from '../../../core/base/assert.ts';
 
-/** A sync takes the minimum plus an exponential part with the given mean. */
+/** The latency of a disk's syncs. Each sync takes a minimum time plus an exponentially distributed delay. */
 export interface DiskLatency {
   /** The minimum duration of an fsync. */
   readonly syncMinNs: number;
@@ -74,7 +74,7 @@ export interface DiskFaults {
    * fault is on are affected.
    */
   staleReadPer10k: number;
-  /** The probability that a sync flips one bit anywhere on the platter. */
+  /** The probability that a sync flips one random bit of the disk's durable data. */
   bitRotPer10k: number;
   /**
    * Limits bit rot, misdirected writes and stale reads to the files below this folder. Empty means anywhere.
@@ -159,8 +159,9 @@ export type DiskFaultKind =
 type Harm = 'delays' | 'stops' | 'forgets' | 'corrupts';
 
 /**
- * The harm of each fault. A member cannot distinguish a misdirected or stale sector at the end of the log
- * from a torn tail, or a wiped disk from a new one.
+ * What each kind of fault does to a member's copy of the log. Misdirected writes, stale reads and wipes count
+ * as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a torn
+ * tail, and a wiped disk looks like a new one.
  */
 export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   slow: 'delays',
@@ -180,7 +181,8 @@ export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
 };
 
 /**
- * What can damage a copy: a disk fault, or what happens to the disk afterwards.
+ * What can damage a member's copy of the log: a disk fault, or one of the consequences listed below.
+ *
  * @useDeclaredType
  */
 export type DamageKind =
@@ -207,7 +209,7 @@ export type AtlasMode =
 
 const severity: Readonly<Record<Harm, number>> = { delays: 0, stops: 1, forgets: 2, corrupts: 3 };
 
-/** The damage to one member's copy. */
+/** The damage to one member's copy of the log. */
 interface Damage {
   readonly member: number;
   readonly harm: Exclude<Harm, 'delays'>;
@@ -231,7 +233,7 @@ export class Atlas {
   /** Whether, at any time, fewer than a quorum of the voters were undamaged. */
   availabilityLost = false;
   safetyLost = false;
-  /** Voters, ascending. */
+  /** The numbers of the voting members, in ascending order. */
   private voters: readonly number[] = [];
   private readonly harms = new Map<number, Damage['harm']>();
   private readonly history = new Map<number, DamageKind[]>();
@@ -308,8 +310,8 @@ export class Atlas {
     for (const kind of listOf(kinds)) {
       const harm = harmOfDamage[kind];
       if (harm === 'delays') continue;
-      // Keep the worst harm: a member that forgets and also stops may restart, and its entries are then still
-      // missing.
+      // Keep each member's worst harm. A member that has lost entries and is also stopped may restart, and
+      // the entries are then still missing.
       for (const member of members) {
         if (severity[harm] > severity[harms.get(member) ?? 'delays']) harms.set(member, harm);
       }

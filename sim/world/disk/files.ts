@@ -18,7 +18,10 @@ import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.t
 const nothing = new Uint8Array(0);
 const capacityMin = 1024;
 
-/** The usual size of a database page. Some runs use smaller pages. */
+/**
+ * The largest block size for lazy writes (see `Content`). It is the usual size of a database page, but some
+ * runs use smaller pages.
+ */
 const blockBytesMax = 4096;
 
 /** A lazy write that covers whole blocks from `start` and whose bytes have not been computed yet. */
@@ -120,7 +123,7 @@ export class VirtualFile {
   readonly kind = 'file';
   size = 0;
   platterSize = 0;
-  /** An error of an earlier write, reported by the next sync. */
+  /** The error of an earlier failed write, which the file's next sync reports. */
   writeError: DiskErrorCode | null = null;
   private cache = new Content();
   private platter = new Content();
@@ -140,8 +143,8 @@ export class VirtualFile {
     this.cache.write(offset, written);
     // A gap is dirty too: the platter may still hold old bytes there, because of an unsynced truncate.
     const start = offset > this.size ? this.size : offset;
-    // There is usually one range per sync. A literal allocates just that, while pushing to an empty array
-    // allocates 17 slots.
+    // Use an array literal for the first range. A file usually has just one dirty range, and pushing to an
+    // empty array would allocate 17 slots.
     if (this.dirty.length === 0) this.dirty = [start, end];
     else addRange(this.dirty, start, end);
     if (end > this.size) this.size = end;
@@ -163,7 +166,7 @@ export class VirtualFile {
     return this.dirty.length > 0 || this.size !== this.platterSize;
   }
 
-  /** Hands the dirty ranges over to a sync. */
+  /** Returns the dirty ranges and marks them as clean, because a sync that is starting will persist them. */
   takeDirty(): Ranges {
     const taken = this.dirty;
     this.dirty = [];
@@ -175,7 +178,10 @@ export class VirtualFile {
     this.dirty = [...ranges, ...this.dirty];
   }
 
-  /** Makes the ranges durable, and the size the file had when their sync was submitted. */
+  /**
+   * Makes these byte ranges durable, and sets the durable file size to `size`, which is the size when the
+   * sync was submitted.
+   */
   harden(ranges: Ranges, size: number): void {
     this.unsettle();
     for (let i = 0; i < ranges.length; i += 2) {
@@ -500,7 +506,7 @@ export class Namespace {
     this.found.clear();
   }
 
-  /** Returns what was removed, null if there was nothing. */
+  /** Removes a file or an empty directory. Returns the removed node, or null if the path does not exist. */
   remove(path: string): Node | null {
     const directory = this.parent(path);
     const node = directory.live.get(lastPart(path));
@@ -523,7 +529,10 @@ export class Namespace {
     return directory === null ? [] : [...directory.live.keys()].sort(compareStrings);
   }
 
-  /** Hands the changes that touch a directory over to its sync. */
+  /**
+   * Removes and returns the unsynced name changes in a directory, because a sync of that directory will
+   * persist them.
+   */
   takePending(directory: VirtualDirectory): NameChange[] {
     const touches = (change: NameChange) => change.removeFrom === directory || change.addTo === directory;
     const taken = this.pending.filter(touches);

@@ -18,7 +18,7 @@ import { epochNs } from '../time.ts';
 export type FileErrorCode =
   DiskErrorCode | 'EBADF' | 'EEXIST' | 'EINVAL' | 'EISDIR' | 'ENOTDIR' | 'ENOTEMPTY' | 'EROFS';
 
-/** A failed call. */
+/** The error that a failed filesystem call throws. */
 export class FileError extends Error {
   /** Always `FileError`. */
   override readonly name = 'FileError';
@@ -82,7 +82,10 @@ export interface OpenOptions {
   readonly mode?: number | undefined;
 }
 
-/** The process that uses a filesystem. A `cause` is a trace event. */
+/**
+ * What a filesystem needs from the process that uses it. Each `cause` is the id of the trace event that
+ * caused the callback.
+ */
 export interface FileSystemOwner {
   readonly machine: {
     readonly disk: VirtualDisk;
@@ -109,7 +112,10 @@ const inodesByDisk = new WeakMap<VirtualDisk, Inodes>();
 const standardDirectories = '/app /data /etc /home /run /tmp /var /var/lib /var/log /var/run /var/tmp'.split(
   ' ',
 );
-/** Hidden names for the files that were unlinked while they were open. */
+/**
+ * A file that is unlinked while it is open moves to a hidden name with this prefix, so that its descriptors
+ * keep working.
+ */
 const orphanPrefix = '/.orphan-';
 const directory: FileEntry = { isDirectory: true, size: 4096 };
 
@@ -153,7 +159,7 @@ export class FileSystem {
 
   // --- names
 
-  /** Returns null if the path does not exist. */
+  /** Returns the type and size of the file or directory at `path`, or null if it does not exist. */
   find(path: string): FileEntry | null {
     const size = this.disk.sizeBytes(path.slice(1));
     if (size >= 0) return { isDirectory: false, size };
@@ -162,7 +168,7 @@ export class FileSystem {
     return entry?.isDirectory === true ? directory : entry;
   }
 
-  /** Like `find`, but fails as `syscall` if the path does not exist or has the wrong type. */
+  /** Like `find`, but throws a FileError for `syscall` if the path does not exist or has the wrong type. */
   require(path: string, syscall: string, isDirectory?: boolean): FileEntry {
     const entry = this.find(path);
     if (entry === null)
@@ -205,7 +211,10 @@ export class FileSystem {
     this.create(path, true, 'mkdir');
   }
 
-  /** Also creates the missing parents. Returns the first directory that it created, or null. */
+  /**
+   * Creates a directory and any missing parents, like `mkdir -p`. Returns the first directory that it
+   * created, or null if the directory already exists.
+   */
   makeDirectories(path: string): string | null {
     if (this.find(path)?.isDirectory === true) return null;
     const first = this.find(parentOf(path)) === null ? this.makeDirectories(parentOf(path)) : path;
@@ -239,7 +248,7 @@ export class FileSystem {
 
   // --- contents
 
-  /** Returns a file descriptor. */
+  /** Opens a file and returns its descriptor. */
   open(path: string, options: OpenOptions): number {
     if (options.create === true && (options.exclusive === true || this.find(path) === null)) {
       this.create(path, false, 'open');
@@ -310,7 +319,7 @@ export class FileSystem {
   /** Syncs without letting time pass, for a blocking call. This also completes the syncs in progress. */
   syncNow(path: string): void {
     const { machine } = this.owner;
-    // The default stands if the disk is stalled, because the sync then never completes.
+    // Start with EIO. If the disk is stalled, the sync never completes and this error is thrown.
     let failure = 'EIO' as DiskErrorCode | null;
     this.startSync(path, (error) => (failure = error));
     for (const completion of this.disk.completeAll()) machine.onSyncComplete(completion, machine.cause);
@@ -361,7 +370,8 @@ export class FileSystem {
   }
 
   /**
-   * The parent may exist only in the lower layer or as a standard directory. Then it is created on the disk.
+   * Ensures that the parent directory of `path` exists on the disk. It is created there if so far it exists
+   * only in the read-only lower layer or as a standard directory.
    */
   private prepareParent(path: string, syscall: string): void {
     const parent = parentOf(path);
@@ -396,7 +406,10 @@ export class FileSystem {
     this.writeToDisk(path, 0, this.readFile(path));
   }
 
-  /** Open descriptors keep the contents of a file that loses its name. */
+  /**
+   * Checks that `path` can be removed or replaced. If the file is open, preserves its contents for the open
+   * descriptors.
+   */
   private prepareUnlink(path: string, syscall: string, isDirectory: boolean): void {
     this.require(path, syscall, isDirectory);
     if (isDirectory && this.list(path).length > 0) throw new FileError('ENOTEMPTY', syscall, path);

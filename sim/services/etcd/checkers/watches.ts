@@ -170,7 +170,7 @@ class WatchReader {
   private readonly noDelete: boolean;
   private violation: WatchViolation | null = null;
   private atNs = 0;
-  /** Events below this revision must not come. */
+  /** The watch's start revision. It must not receive events with a lower revision. */
   private start = 0;
   private last = 0;
   private lastResponse: WatchResponse | null = null;
@@ -185,7 +185,7 @@ class WatchReader {
   private anchored = false;
   /** Per key of the store: 1 if it is in the range. */
   private readonly wanted: Uint8Array;
-  /** The changes of a single key; null for a range. */
+  /** For a single-key watch, the indexes of that key's changes. Null for a range watch. */
   private readonly own: readonly number[] | null;
   /** Caches `due`: -1 for no change, -2 if not looked up yet. */
   private dueNow = notLookedUp;
@@ -307,7 +307,10 @@ class WatchReader {
     );
   }
 
-  /** The later response that holds an event which was due before. Called only for a violation. */
+  /**
+   * Finds the response that delivered the event for this key and revision, or returns null if none did.
+   * Called only after a violation, to tell a late event from a missing one.
+   */
   private comesLater(revision: number, key: ByteString): ReceivedResponse | null {
     const isIt = ({ kv }: WatchEvent): boolean => kv.mod_revision === revision && kv.key === key;
     return this.watch.responses.find(({ response }) => response.events?.some(isIt) === true) ?? null;
@@ -612,7 +615,7 @@ class WatchReader {
 }
 
 const linesMax = 12;
-/** Revisions before and after the one in question that are shown with it. */
+/** How many revisions before and after a violation its message shows as context. */
 const around = 2;
 
 /** Formats watch events and store changes for messages. */
@@ -629,7 +632,7 @@ class WatchFormatter {
     return this.changes?.table.keys[this.changes.key[change] as number] ?? emptyByteString;
   }
 
-  /** `put(x, "2") of revision 7` */
+  /** Formats a change for a message: `put(x, "2") of revision 7`. */
   changeText(change: number): MessageField {
     const { changes } = this;
     if (changes === null) return '';
@@ -681,7 +684,7 @@ class WatchFormatter {
   }
 }
 
-/** `put(x, "2") of revision 7` */
+/** Formats a change for a message: `put(x, "2") of revision 7`. */
 function eventText({ type, kv: { key, value, mod_revision } }: WatchEvent): StructuredMessage {
   const what = type === 'PUT' ? `put(${toText(key)}, ${quoted(value)})` : `delete(${toText(key)})`;
   return msg('watch/change', '{change} of revision {revision}', { change: what, revision: mod_revision });

@@ -23,7 +23,7 @@ import {
 } from '../../../faults/fields.ts';
 import { etcdFault } from './context.ts';
 
-/** Longer than any run. */
+/** A read interval of one day. It is longer than any run, so the client never reads. */
 const neverMs = 86_400_000;
 
 const slowness = z.union([z.boolean(), z.strictObject({ takeEveryMs: wholeNumber(0) })]);
@@ -57,7 +57,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
           msg('fault/slow-client-short', 'slow c{client}', { client }),
         ),
   repairs: (action) => action.takeEveryMs === 0,
-  /** A client that reads nothing is simpler than one that reads occasionally. */
+  /** Shrinks a slow reader to a client that never reads, which is simpler to understand. */
   shrink: (action) =>
     action.takeEveryMs === 0 || action.takeEveryMs === neverMs ? [] : [{ ...action, takeEveryMs: neverMs }],
   line: ({ client: number, takeEveryMs }) =>
@@ -93,10 +93,12 @@ function stringOfLength(low: number, high: number): z.ZodType<string> {
   );
 }
 
-/** Longer keys and values would add nothing on a timeline. */
+/**
+ * The maximum lengths of an injected call's key and value. Longer strings would be of no use on a timeline.
+ */
 const keyLengthMax = 1024;
 const valueLengthMax = 16_384;
-/** A day: longer than any run. */
+/** The maximum TTL of an injected lease grant: one day, which is longer than any run. */
 const ttlSecondsMax = 86_400;
 
 const key = stringOfLength(1, keyLengthMax);
@@ -131,7 +133,9 @@ type CallKind = keyof typeof calls;
 /** A request that the nemesis can make a client send with `call`. */
 export type ClientCall = { [Kind in CallKind]: ActionOf<Kind, (typeof calls)[Kind]> }[CallKind];
 
-/** A call as a script writes it: `via` may be a name. */
+/**
+ * A `ClientCall` as a nemesis script writes it, where `via` may be a machine's name instead of its number.
+ */
 export type NamedVia<Call> = { [Name in keyof Call]: Name extends 'via' ? MachineRef : Call[Name] };
 
 const callSchemas = Object.entries(calls).map(([kind, fields]): z.ZodObject =>
@@ -147,7 +151,7 @@ const clientCall: MachineField<ClientCall> = {
   ),
   target: 'member',
   replace(request, mapper) {
-    // Names are resolved before a script's request is validated, so it may be anything.
+    // Machine names are resolved before the request is validated, so `request` may be any value here.
     const given = (request as { readonly via?: MachineRef } | null)?.via;
     if (given === undefined) return request;
     const member = mapper.one(given);
@@ -225,7 +229,7 @@ const shortNames: Readonly<Record<CallKind, StructuredMessage>> = {
   watch: msg('fault/watch-short', 'watch'),
 };
 
-/** Joins at least one message. */
+/** Joins messages with semicolons. The list must not be empty. */
 function joined(messages: readonly StructuredMessage[]): StructuredMessage {
   return messages.reduce((first, second) => msg('fault/sequence', '{first}; {second}', { first, second }));
 }
@@ -271,7 +275,7 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
 
 // --- misbehaving clients
 
-/** To send more at once, inject the fault twice. */
+/** The maximum number of requests in one `hostile` fault. To send more, inject the fault several times. */
 const hostileMax = 1000;
 
 const hostile = etcdFault('hostile', {
@@ -301,7 +305,7 @@ const hostile = etcdFault('hostile', {
       ),
       msg('fault/hostile-short', 'hostile c{client}', { client: actions[0].client }),
     ),
-  /** Bisects the requests, down to a single one. */
+  /** Shrinks a burst of requests to its first or second half. A single request cannot be shrunk. */
   shrink(action) {
     const { first, count } = action;
     const half = Math.floor(count / 2);

@@ -1,5 +1,6 @@
 /**
- * What etcd's faults act on. These are interfaces, so that the viewer loads the faults without the server.
+ * The members and clients that etcd's faults act on. They are declared as interfaces so that the viewer can
+ * load the fault definitions without loading the etcd server.
  */
 import type { AtlasMode } from '../../../world/disk/faults.ts';
 import { faultFor } from '../../../faults/fault.ts';
@@ -8,7 +9,7 @@ export interface EtcdFaultContext {
   readonly clients: readonly ClientMachine[];
   machine(member: number): MemberMachine;
   client(client: number): ClientMachine;
-  /** Delivers the last messages of a type on this link again. */
+  /** Delivers again the `last` most recent Raft messages of this type that `from` sent to `to`. */
   repeat(from: number, to: number, type: number, last: number): void;
   /** Like `repeat`, but can redirect the messages to another member or truncate them. */
   forge(from: number, to: number, type: number, how: Forgery): void;

@@ -7,7 +7,7 @@ import { messageFaults } from './messages.ts';
 // Importing this type from here also loads the `KnownFaults` augmentation below into the public declarations.
 export type { EtcdFaultMethods } from './methods.ts';
 
-/** etcd's fault types, in the order in which they are healed. */
+/** etcd's fault types. When all faults are healed, they are healed in this order. */
 export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults] as const;
 
 declare module '../../../faults/schedule.ts' {

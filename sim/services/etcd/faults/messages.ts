@@ -9,7 +9,10 @@ import { aMember, type MachineList, type MachineRef, memberList } from '../../..
 import { arrow, describeLinks, eachLink, fewerEnds } from '../../../faults/network.ts';
 import { etcdFault } from './context.ts';
 
-/** Proposals and snapshots cannot be replayed, because TCP delivers them at most once. */
+/**
+ * The Raft message types that may be delivered twice. Proposals and snapshots are excluded, because TCP
+ * delivers them at most once.
+ */
 const repeatable: z.ZodType<MessageTypeName> = z.enum(messageTypeNames).exclude(['MsgProp', 'MsgSnap']);
 
 /** Formats a count of messages: `MsgApp` or `3 MsgApp`. */

@@ -2,7 +2,10 @@ import type { MessageTypeName } from '../../../../core/raft/message_names.ts';
 import type { MachineList, MachineRef } from '../../../faults/fields.ts';
 import type { ClientCall, NamedVia } from './client.ts';
 
-/** The nemesis methods of etcd's fault types. Each fault type implements its own in `verbs`. */
+/**
+ * The methods that etcd's fault types add to the nemesis. Each method is implemented in the `verbs` field of
+ * its fault type's definition.
+ */
 export interface EtcdFaultMethods {
   /**
    * Arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes.
@@ -44,8 +47,8 @@ export interface EtcdFaultMethods {
    */
   call(client: MachineRef, request: NamedVia<ClientCall>): boolean;
   /**
-   * Makes a client send `count` fuzzed requests. `first` is the number of the first request (default:
-   * random).
+   * Makes a client send `count` fuzzed requests. Each request is generated from a number, and `first` is the
+   * number of the first one (default: random).
    */
   sendHostile(
     client: MachineRef,

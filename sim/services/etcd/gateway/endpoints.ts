@@ -1,6 +1,6 @@
 /**
- * The gateway's process in the worker thread: the gRPC and HTTP endpoints of `detcd serve`, on a remote
- * member.
+ * The gateway process, which runs in the worker thread. It serves the same gRPC and HTTP endpoints as `detcd
+ * serve`, and forwards requests to a simulated member in the simulation's thread.
  */
 import http from 'node:http';
 import net from 'node:net';
@@ -29,7 +29,7 @@ import { type EtcdResponse, isCheckedRequest } from '../checkers/history/etcd_hi
 import type { StreamFrame } from '../streams.ts';
 import type { MemberCalls, V2ResultData, V2ErrorData } from './member_calls.ts';
 
-/** Listens on port 2379. */
+/** Starts the gateway's gRPC and HTTP endpoints on port 2379. */
 export function startEtcdGateway(process: NodeProcess): void {
   const metrics = new MemberMetrics(false);
   const config = process.remote<MemberCalls>().call.config();

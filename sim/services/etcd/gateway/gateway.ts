@@ -56,7 +56,8 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
     ...instance,
     isReady: () => cluster.members.every((number) => serving.has(number)),
     finalReads() {
-      // The members must reach the same state, which they might never do while programs keep writing.
+      // Stop accepting requests. The final checks need all members to reach the same state, which might never
+      // happen while programs keep writing.
       isAccepting = false;
       instance.finalReads?.();
     },

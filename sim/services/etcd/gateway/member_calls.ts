@@ -1,7 +1,7 @@
 /**
- * The calls that the endpoints in the worker can make on their member. Requests and watches enter the member
- * like those of the workload's clients, so the same invariants check them. Each response is a turn of the
- * gateway's process.
+ * The remote calls that the gateway's endpoints, in the worker thread, can make on their member. Requests and
+ * watches enter the member like those of the workload's clients, so the same invariants check them. Each
+ * response is delivered to the gateway's process as a separate callback.
  */
 import { type ErrorResponse, errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
@@ -20,7 +20,7 @@ import type { MemberProcess } from '../process.ts';
 import type { StreamFrame } from '../streams.ts';
 import { type GatewayRecorder, WatchRecorder } from './recorder.ts';
 
-/** The calls that the gateway's process has besides its system calls. */
+/** The calls that the gateway process can make on its member, in addition to the usual system calls. */
 export type MemberCalls = ReturnType<typeof createMemberCalls>;
 
 /** A V2Error as data, because cloning an error drops its fields. */
@@ -31,7 +31,10 @@ export type V2ResultData = Exclude<V2Result, { readonly kind: 'error' }> | V2Err
 
 const errorData = ({ code, reason, index }: V2Error): V2ErrorData => ({ kind: 'error', code, reason, index });
 
-/** While `isAccepting` returns false, new requests get no response. */
+/**
+ * Implements the gateway's calls on one member. While `isAccepting` returns false, new requests are dropped
+ * without a response.
+ */
 export function createMemberCalls(
   process: RemoteProcess,
   machine: MemberProcess,
@@ -86,7 +89,10 @@ export function createMemberCalls(
   };
 }
 
-/** The gateway starts only after the member has loaded its state. */
+/**
+ * Returns the member's state. It is never null here, because the gateway starts only after the member has
+ * loaded it.
+ */
 const stateOf = (machine: MemberProcess): MemberState => machine.requireMember().state as MemberState;
 
 function inspectionCalls(machine: MemberProcess) {
@@ -128,7 +134,7 @@ function inspectionCalls(machine: MemberProcess) {
 }
 
 function v2Calls(process: RemoteProcess, machine: MemberProcess, isAccepting: () => boolean) {
-  /** By the callback that announces their events. */
+  /** The active v2 watchers, keyed by the id of the callback that notifies the gateway of their events. */
   const watchers = new Map<CallbackId, V2Watcher>();
   return {
     requestV2(request: V2Request, callback: CallbackId<[V2ResultData]>): void {

@@ -1,9 +1,10 @@
 /**
- * Records what passes the gateways in the cluster's history, so that etcd's checkers also cover real clients.
+ * Records the requests that pass through the gateways in the cluster's history, so that etcd's checkers also
+ * cover real client libraries.
  *
- * A call lasts from its arrival at the member until the member's response. That lies within the interval that
- * the program sees, and each retry is a call of its own, so the history holds whatever the client library
- * does.
+ * A recorded call lasts from its arrival at the member until the member's response, which lies within the
+ * interval that the program sees. Each retry is recorded as a separate call. The history is therefore valid
+ * regardless of how the client library behaves.
  */
 import { outcomeOf } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
@@ -29,7 +30,10 @@ export class GatewayRecorder {
     this.cluster = cluster;
   }
 
-  /** These calls have no `invoke` events, so a violation points at the arrival of their requests. */
+  /**
+   * Adds to a violation's evidence the trace events at which its requests arrived. Calls through a gateway
+   * have no `invoke` events to point at.
+   */
   withEvidence(violation: Violation): Violation {
     const arrivals = violation.operations
       .map((id) => this.arrivals.get(id) ?? -1)
@@ -37,7 +41,10 @@ export class GatewayRecorder {
     return { ...violation, evidence: [...violation.evidence, ...arrivals] };
   }
 
-  /** Returns the function that records the response. Without a response the outcome is unknown. */
+  /**
+   * Records the start of a call, and returns a function that records its response. If that function is never
+   * called, the outcome is unknown.
+   */
   begin(
     id: number,
     machine: MemberProcess,
@@ -97,7 +104,10 @@ export class WatchRecorder {
   private readonly client: string;
   /** The pending create requests. A member responds to them in order. */
   private readonly requested: Pick<RecordedWatch, 'request' | 'callNs' | 'callSequence'>[] = [];
-  /** By watch id, with the events of an incomplete fragmented response. */
+  /**
+   * The active watches by watch id. `fragments` buffers the events of a fragmented response until its last
+   * fragment arrives.
+   */
   private readonly active = new Map<
     number,
     { readonly record: RecordedWatch; readonly fragments: (readonly WatchEvent[])[] }

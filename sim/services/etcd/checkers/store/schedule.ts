@@ -1,6 +1,7 @@
 /**
- * Plans at which open slots to make the changes that later observations require. The plan only decides what
- * to try first. A poor plan makes the search longer but never changes the verdict.
+ * Plans at which open slots (revisions that no response claims) the search should make the changes that later
+ * reads require. The plan only decides what the search tries first. A poor plan makes the search longer but
+ * never changes the verdict.
  */
 import { addTo, type Candidate, type Candidates } from './candidates.ts';
 import type { KeyFacts } from './key_facts.ts';
@@ -8,26 +9,34 @@ import type { MissingChange } from './observed_writes.ts';
 import { Cursor, Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** The matching's budget: visits to taken slots, per slot. */
+/**
+ * Limits the work of the bipartite matching: on average it may visit each already assigned slot this many
+ * times.
+ */
 const visitsPerSlot = 64;
 
-/** The open operations that can change one key. Each is planned at most once. */
+/** The writes without a response that can change one key. The plan uses each of them at most once. */
 class Makers {
   puts: readonly number[] = [];
   deletes: readonly number[] = [];
   readonly swaps: Candidate[] = [];
   /**
-   * Open slots that a swap expects as the key's mod revision. The client had probably observed that revision.
+   * The open slots (unclaimed revisions) that some compare-and-swap expects as this key's mod revision. Its
+   * client had probably read that revision, so the key probably changed there.
    */
   readonly guesses: number[] = [];
   /**
-   * The highest slot that the last returned maker fits. A swap fits only until its key is known to change.
+   * The last slot at which the write that `next` last picked can take effect. It is finite for a
+   * compare-and-swap, which fails once its key has changed.
    */
   highest = Infinity;
   private putsUsed = 0;
   private deletesUsed = 0;
 
-  /** Picks a maker for a change in the slots (from, to], and returns the lowest slot that it fits. */
+  /**
+   * Picks an unused write to make a change in the slots (from, to], and returns the earliest slot at which
+   * that write can take effect.
+   */
   next({ isPut, from, to }: MissingChange, lowest: Float64Array): number {
     const at = isPut ? this.swaps.findIndex((each) => each.lowest <= to && each.highest > from) : -1;
     const [swap] = at < 0 ? [] : this.swaps.splice(at, 1);
@@ -35,7 +44,8 @@ class Makers {
     if (swap !== undefined) return swap.lowest;
     const maker = isPut ? this.puts[this.putsUsed++] : this.deletes[this.deletesUsed++];
     const slot = maker === undefined ? 0 : (lowest[maker] as number);
-    // If this maker is too late, some other operation made the change.
+    // If this write was called too late, some other operation must have made the change, so return 0 for no
+    // lower bound.
     return slot > to ? 0 : slot;
   }
 }
@@ -48,23 +58,29 @@ export class Schedule {
   private readonly candidates: Candidates;
   private readonly slots: Slots;
   private readonly facts: KeyFacts;
-  /** Open slots whose change was not observed. */
+  /**
+   * The open slots (revisions that no response claims) for which no read or watch event shows what changed.
+   */
   private readonly hidden: number[] = [];
-  /** Per index of an open slot: how many of `hidden` are before it. */
+  /** For each open slot, indexed like `slots.open`: how many entries of `hidden` precede it. */
   private readonly hiddenBefore: Int32Array;
   private readonly matching: Matching;
   /**
-   * Per change of the matching: the segment that counts it, or the complement of its number in
-   * `facts.missing`.
+   * Why each change in the matching is required: the index of the segment whose version difference implies
+   * it, or `~n` if it is `facts.missing[n]`.
    */
   private readonly cause: number[] = [];
-  /** Slots of each segment's changes, ascending, from `start[segment]` on. */
+  /**
+   * `planned` holds the slots planned for each segment's changes, in ascending order. Those of segment s
+   * begin at index `start[s]`.
+   */
   private readonly start: Int32Array;
   private readonly planned: Int32Array;
   /** Per key: maps the deadline of a missing change to its planned slot. */
   private readonly plannedBefore = new Map<number, Map<number, number>>();
   /**
-   * Per slot: 1 + the key that an open swap expects to change there, if that change is required. Otherwise 0.
+   * Per slot: `key + 1` if a compare-and-swap without a response expects that key to have been put at this
+   * slot, and the put is required. Otherwise 0.
    */
   private readonly expected: Int32Array;
 
@@ -85,7 +101,7 @@ export class Schedule {
     this.planned = this.bySegment();
   }
 
-  /** The slot for the nth change of a segment, counted from 0; 0 if there is none for it. */
+  /** Returns the slot planned for a segment's nth change (counted from 0), or 0 if none is planned. */
   slotOf(segment: number, nth: number): number {
     const at = (this.start[segment] as number) + nth;
     return at < (this.start[segment + 1] as number) ? (this.planned[at] as number) : 0;
@@ -118,7 +134,8 @@ export class Schedule {
     missing.sort((a, b) => (facts.missing[a] as MissingChange).to - (facts.missing[b] as MissingChange).to);
     let next = 0;
     /**
-     * Adds the missing changes due by `slot`. Returns how many of them the segment's quota already includes.
+     * Adds the key's missing changes that must happen by `slot`. Returns how many of them are already counted
+     * among the puts that the segment's versions imply (its quota).
      */
     const addMissing = (slot: number, segment: number): number => {
       let counted = 0;
@@ -158,7 +175,7 @@ export class Schedule {
     return makers;
   }
 
-  /** Adds `count` changes, all with the same need. */
+  /** Adds `count` changes to the matching. All have the key and the range of slots given by `need`. */
   private add(need: MissingChange, count: number, cause: number, makers: Makers): void {
     if (count <= 0) return;
     const { matching } = this;
@@ -183,7 +200,10 @@ export class Schedule {
     }
   }
 
-  /** Adds the places in (from, to] at which the key is not known to be unchanged. */
+  /**
+   * Tells the matching where the next changes may go: the unobserved open slots in (from, to], except those
+   * at which the key is known to be unchanged.
+   */
   private stretches({ key, from, to }: MissingChange): void {
     const { facts, matching } = this;
     const { start, value: calmFrom, other: calmUntil } = facts.calm;
@@ -197,7 +217,7 @@ export class Schedule {
     matching.stretch(this.placeFrom(slot), this.placeFrom(to + 1));
   }
 
-  /** The place of the first hidden slot from a slot on. */
+  /** Returns the index in `hidden` of its first slot at or after `slot`. */
   private placeFrom(slot: number): number {
     return this.hiddenBefore[this.slots.openBelowOrAt(slot - 1)] as number;
   }
@@ -245,8 +265,9 @@ export class Schedule {
 }
 
 /**
- * Counts a key's spare blind puts, assuming that blind puts make all of its later required changes. A put is
- * available from the first slot that its call time allows.
+ * Counts each key's spare puts: unconditional puts without a response that are left over if such puts make
+ * all of the key's later required changes. A put is available from the first revision that its call time
+ * allows.
  */
 export class Supply {
   /**
@@ -285,8 +306,9 @@ export class Supply {
   }
 
   /**
-   * The number of spare puts. If it is negative, other operations must make some required changes. `extra`
-   * counts, per class, the puts used where none was required.
+   * Returns how many unconditional puts of the key are spare from `slot` on. A negative result means that
+   * other operations must make some required changes. `extra` counts, per class, the puts that the search has
+   * used where none was required.
    */
   spare(key: number, slot: number, extra: Int32Array): number {
     const number = this.classOf[key] as number;
@@ -297,7 +319,10 @@ export class Supply {
     return least - (extra[number] as number);
   }
 
-  /** Fills in the spare counts. Returns the number of puts left after the last demand. */
+  /**
+   * Computes, for each of the key's entries in `demands`, how many puts are spare from that slot on. Returns
+   * the number of puts that are left after the last entry.
+   */
   private countLeft(key: number, members: readonly number[], lowest: Float64Array): number {
     const { start, value: slot, other: left } = this.demands;
     const [first, end] = [start[key] as number, start[key + 1] as number];
@@ -319,7 +344,7 @@ export class Supply {
  * job's places are a few contiguous ranges, so a free one is found without visiting the taken ones.
  */
 export class Matching {
-  /** Per place: its job, -1 for none. */
+  /** Per place: the job assigned to it, or -1 if it is free. */
   readonly jobAt: Int32Array;
   /** Per job: its place, -1 for none. */
   readonly placeOf: number[] = [];
@@ -333,7 +358,8 @@ export class Matching {
   private firstStretch = 0;
   /** Union-find links from each place to the next free place at or after it. */
   private readonly free: Int32Array;
-  // Per taken place: the job whose search last visited it, and the job that would move there.
+  // State of the augmenting-path search, per taken place. `seen` is the job whose search last visited the
+  // place, and `mover` is the job that would move into it.
   private readonly seen: Int32Array;
   private readonly mover: Int32Array;
   private visitsLeft: number;
@@ -390,7 +416,8 @@ export class Matching {
         : Math.min(this.limit[job] as number, high[(end[job] as number) - 1] as number);
     const begin = (job: number): number =>
       first[job] === end[job] ? 0 : (low[first[job] as number] as number);
-    // Earliest deadline first. If no job's places have gaps, this order needs no moves.
+    // Assign the jobs earliest deadline first. If every job's allowed places are contiguous, this order never
+    // has to move an assigned job.
     const order = Array.from(placeOf.keys()).filter((job) => placeOf[job] === -1);
     order.sort((a, b) => last(a) - last(b) || begin(a) - begin(b) || a - b);
     for (const job of order) {
@@ -403,7 +430,7 @@ export class Matching {
   private take(place: number, job: number): void {
     this.jobAt[place] = job;
     this.placeOf[job] = place;
-    // A job may move later, but its place stays taken.
+    // A place never becomes free again: if its job moves later, another job takes the place.
     this.free[place] = place + 1;
   }
 
@@ -451,8 +478,8 @@ export class Matching {
   }
 
   /**
-   * Applies an augmenting path: the last job takes the free place, and each earlier job takes its
-   * successor's.
+   * Applies an augmenting path. The job `last` moves to the free place, and each earlier job on the path
+   * takes the place that the next job has just left.
    */
   private move(last: number, free: number, first: number): void {
     let [job, to] = [last, free];

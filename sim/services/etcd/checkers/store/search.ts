@@ -23,16 +23,19 @@ import type { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 interface StoreClash {
-  /** The operation whose response is impossible. -1 if a slot cannot be filled or a watch event conflicts. */
+  /**
+   * The index of the operation whose response is impossible. -1 if no write can have produced the revision,
+   * or if the conflict is with a watch event.
+   */
   readonly operation: number;
-  /** Counted from the initial revision. */
+  /** The revision of the conflict, counted from the initial revision. */
   readonly slot: number;
   readonly text: StructuredMessage | null;
   /** The key involved, or null if there is no single one. */
   readonly key: ByteString | null;
 }
 
-/** The guess that an open operation produced a slot. */
+/** The search's assumption that `operation`, a write without a response, produced the revision `slot`. */
 export interface Guess {
   readonly operation: number;
   readonly slot: number;
@@ -45,8 +48,8 @@ export interface StoreSearchResult {
   /** Per slot, the operation that produced it. Valid only if linearizable. */
   readonly makers: Int32Array;
   /**
-   * If the clash is a slot that cannot be filled, the candidates tried: operations, or complements of
-   * classes.
+   * If no write can have produced the revision in `clash`, the candidates that were tried. Each is an
+   * operation index, or `~n` for the class of interchangeable operations with index n.
    */
   readonly tried: readonly number[];
 }
@@ -59,7 +62,7 @@ export interface StoreSearchResult {
 export class StoreSearch {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
-  /** Null if there are no open slots. */
+  /** The writes that may have produced each unclaimed revision. Null if responses claim every revision. */
   private readonly candidates: CandidateOrder['candidates'] | null;
   private readonly order: CandidateOrder | null;
   private readonly store: ReplayStore;
@@ -72,26 +75,38 @@ export class StoreSearch {
   private steps = 0;
   private clash: StoreClash | null = null;
   private tried: readonly number[] = [];
-  // Per open slot.
-  /** The slot's candidates. Valid until an earlier slot changes. */
+  // The following arrays have one entry per open slot (a revision that no response claims).
+  /** The slot's candidate writes, best first. The list is valid until the search changes an earlier slot. */
   private readonly lists: (readonly number[] | null)[];
   private readonly position: Int32Array;
   private readonly marks: Int32Array;
   /** 1 if the slot was filled by a sampled candidate instead of the first in its list. */
   private readonly guessed: Uint8Array;
   private readonly blamed: (Blame | null)[];
-  /** Keys that the slot must change: every candidate that leaves one of them unchanged is known to fail. */
+  /**
+   * The keys that the slot's write must change. Any candidate that leaves one of them unchanged is known to
+   * fail.
+   */
   private readonly refuted: (number[] | null)[];
   /** Per operation: index of the open slot that it fills, or -1. */
   private readonly fills: Int32Array;
-  /** Per class of open operations: the index of its first unused member. */
+  /** Per class of interchangeable writes: the index of the first one that the search has not used. */
   readonly firstFree: Int32Array;
-  /** Per operation: its class and its place in it; -1 for none. */
+  /**
+   * Per operation: the index of its class of interchangeable writes, and its position in that class. -1 if it
+   * has no class.
+   */
   private readonly classOf: Int32Array;
   private readonly placeInClass: Int32Array;
-  /** Per `KeyFacts` segment: the number of changes that fill open slots. */
+  /**
+   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes the
+   * search has placed in it.
+   */
   readonly spent: Int32Array;
-  /** Per class of open operations: how many fill slots where no version count required them. */
+  /**
+   * Per class of interchangeable writes: how many the search has used where no observed key version required
+   * a change.
+   */
   readonly extra: Int32Array;
 
   constructor(
@@ -135,7 +150,10 @@ export class StoreSearch {
     this.fills = new Int32Array(operations).fill(-1);
   }
 
-  /** `ruledOut`: guesses that must not be made again. */
+  /**
+   * Runs the search within `budget`. It never makes the assignments of writes to revisions that are listed in
+   * `ruledOut`.
+   */
   run(budget: Budget, ruledOut: readonly Guess[]): StoreSearchResult {
     this.ruledOut = ruledOut;
     const meter = new Meter(budget);
@@ -181,7 +199,8 @@ export class StoreSearch {
   private checkWatchedDeletes(slot: number, mark: number): WrongResponse | null {
     const { watched, plan, slots, store } = this;
     if (watched === null || plan.isPlain(slots.owner[slot] as number)) return null;
-    // Puts are the same in every order, so the watch checks report a missed one.
+    // Only deletes matter here. A completed put makes the same change in every linearization, so if a watch
+    // missed it, the watch checker reports that.
     const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
     if (!hasDeleted || watched.agree(slot + slots.initial, store, mark)) return null;
     return {
@@ -192,8 +211,8 @@ export class StoreSearch {
   }
 
   /**
-   * Abandons an open slot's candidate after a conflict, and keeps the blame on the other slots. The store
-   * must be rolled back to before the slot.
+   * Abandons the candidate at open slot `index` after a conflict, and remembers which other slots the
+   * conflict involved. The caller must already have rolled the store back to before the slot.
    */
   private leave(index: number, blame: Blame): void {
     const { plan, slots, candidates } = this;
@@ -224,14 +243,18 @@ export class StoreSearch {
 
   // --- open slots
 
-  /** Fills an open slot with the next candidate. If none is left, returns the slots to blame. */
+  /**
+   * Tries the remaining candidate writes at an open slot. Returns null if one fits. Otherwise returns the
+   * earlier slots whose choices may have caused the failure.
+   */
   private fill(index: number): Blame | null {
     const { order, slots, store } = this;
     if (this.position[index] === -1 && this.lists[index] === null && this.guessed[index] === 0) {
       // The best candidate usually works, so avoid sorting the rest.
       const best = order?.bestAt(index, store.mod, this) ?? null;
       if (best !== null && this.take(best, index)) {
-        // If a sampled candidate fails, the whole list is tried, including that candidate.
+        // A candidate found by sampling is not necessarily first in the sorted list. So if it fails later,
+        // the whole list is tried from its start.
         if (order?.isGuess === true) this.guessed[index] = 1;
         else this.position[index] = 0;
         return null;
@@ -251,8 +274,8 @@ export class StoreSearch {
   }
 
   /**
-   * The slots to blame for an open slot's failed candidates. Created lazily, because most slots are filled on
-   * the first try.
+   * Returns the set of earlier slots whose choices made this open slot's candidates fail. The set is created
+   * lazily, because the first candidate usually fits.
    */
   private blameAt(index: number): Blame {
     return (this.blamed[index] ??= new Blame());
@@ -267,7 +290,10 @@ export class StoreSearch {
     return false;
   }
 
-  /** Tries to fill an open slot with a candidate. On failure, blames the slots that prevent it. */
+  /**
+   * Tries to apply a candidate write at an open slot. If that fails, returns false and records which earlier
+   * slots' choices prevented it.
+   */
   private take(entry: number, index: number): boolean {
     const { slots, plan, replay, store } = this;
     const slot = slots.open[index] as number;
@@ -294,7 +320,8 @@ export class StoreSearch {
       return true;
     }
     store.rollBack(this.marks[index] as number);
-    // If a plain operation changes anything, its change does not depend on earlier slots.
+    // If a simple single-key write did change the store, its effect does not depend on earlier slots, so none
+    // of them is to blame.
     if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
     return false;
   }
@@ -325,7 +352,10 @@ export class StoreSearch {
     this.makers[slot] = -1;
   }
 
-  /** Whether other slots already used all the changes that versions allow for one of the operation's keys. */
+  /**
+   * Whether the operation would change some key more often than the key's observed versions allow, given the
+   * changes that the search has already placed at other slots.
+   */
   private isSpent(operation: number, slot: number, index: number): boolean {
     const candidates = this.candidates as CandidateOrder['candidates'];
     const { facts } = candidates;
@@ -353,7 +383,8 @@ export class StoreSearch {
   }
 
   /**
-   * Returns an unused member of the class. If there is none, blames the slots that use them and returns -1.
+   * Returns an unused write of class `number` that can have produced `slot`. If there is none, returns -1 and
+   * adds the slots that use the class's writes to this slot's conflict set.
    */
   private freeMember(number: number, slot: number, index: number): number {
     const { candidates, fills } = this;
@@ -363,7 +394,7 @@ export class StoreSearch {
     for (let at = this.firstFree[number] as number; at < members.length; at++) {
       const member = members[at] as number;
       if ((candidates?.lowest[member] as number) > slot) break;
-      // A member that another slot needs is not free.
+      // Do not take a write that is the only explanation for the change observed at another slot.
       if (fills[member] === -1 && (alone || candidates?.assigned[member] !== 1)) return member;
       if (fills[member] === -1) skipped = true;
       else if (!skipped) this.firstFree[number] = at + 1;
@@ -376,7 +407,10 @@ export class StoreSearch {
     return -1;
   }
 
-  /** An open request failed or had no effect. Blames the slots that may have changed what it depends on. */
+  /**
+   * Called when a request without a response failed or had no effect in the replay. Adds to `blame` the
+   * earlier open slots that may have changed the keys that the request depends on.
+   */
   private blameFor(input: EtcdRequest, index: number, blame: Blame): void {
     const { table } = this.plan;
     const add = (key: ByteString, rangeEnd: ByteString | undefined, whole: boolean): void =>
@@ -393,7 +427,10 @@ export class StoreSearch {
     for (const each of input.txn.failure) this.blameFor(each, index, blame);
   }
 
-  /** Blames the open slots above revision `from` and before index `end` that may have touched the key. */
+  /**
+   * Adds to `blame` the open slots that may have changed the key, among those after revision `from` and with
+   * an index below `end`.
+   */
   private blameBetween(key: number, from: number, end: number, blame: Blame): void {
     const { slots, candidates } = this;
     const touched = key < 0 ? 0 : (candidates?.touchedFrom[key] as number);
@@ -431,9 +468,9 @@ export class StoreSearch {
 const anyKey = -1;
 
 /**
- * A conflict set: the indexes of the open slots involved in a conflict. Each has the key that the conflict is
- * about, if there is just one. Refilling the slot then cannot help unless the old or the new candidate
- * touches that key.
+ * A conflict set for backjumping: the indexes of the open slots whose choices contribute to a conflict. If
+ * the conflict is about a single key, that key is stored with the slot. Choosing another write for the slot
+ * can then help only if the old or the new write changes that key.
  */
 class Blame {
   private readonly keys = new Map<number, number>();
@@ -456,7 +493,7 @@ class Blame {
     return this.keys.get(index) ?? anyKey;
   }
 
-  /** The latest slot; -1 if there is none. */
+  /** Returns the index of the latest open slot in the set, or -1 if the set is empty. */
   latest(): number {
     let latest = -1;
     for (const index of this.keys.keys()) if (index > latest) latest = index;
@@ -466,7 +503,7 @@ class Blame {
 
 /** A response that does not match the replayed store. */
 interface WrongResponse extends Clash {
-  /** -1 for a watch event. */
+  /** The index of the operation with the wrong response, or -1 if the mismatch is in a watch event. */
   readonly operation: number;
   /** The slot whose state it was compared with. */
   readonly slot: number;
@@ -478,7 +515,7 @@ class ResponseChecker {
   private readonly slots: Slots;
   private readonly replay: Replay;
   private readonly store: ReplayStore;
-  /** Sorted by revision. */
+  /** The reads of past revisions, sorted by the revision that they read. */
   private readonly past: readonly PastRead[];
   private nextPast = 0;
 
@@ -490,7 +527,7 @@ class ResponseChecker {
     this.past = past;
   }
 
-  /** Applies the write that claims the slot. */
+  /** Replays the write whose response reported this slot's revision, and checks that response. */
   apply(slot: number): WrongResponse | null {
     const owner = this.slots.owner[slot] as number;
     if (!this.plan.effects.has(owner)) return this.check(owner, slot, true);
@@ -627,7 +664,8 @@ class ResponseChecker {
       );
       return this.wrong(i, s, about(text));
     }
-    // The lease may have been granted at this same revision.
+    // Replay the revoke as of the next revision, because the lease may have been granted at this same
+    // revision.
     replay.run(input, null, revision + 1, true, -1);
     return null;
   }

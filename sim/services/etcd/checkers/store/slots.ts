@@ -33,11 +33,14 @@ export interface PairClash {
  */
 export class Slots {
   readonly initial: number;
-  /** Slots 1 to `count` reach up to the highest observed revision. */
+  /** The number of the last slot, which is that of the highest observed revision. */
   readonly count: number;
   /** The operation that produced each slot, or -1 for an open slot. */
   readonly owner: Int32Array;
-  /** Operations of bucket s: `bucket[bucketStart[s]]` up to `bucketStart[s + 1]`. */
+  /**
+   * The operations that observed each slot's state, grouped by slot. Those of slot s are at the indexes from
+   * `bucketStart[s]` up to `bucketStart[s + 1]`.
+   */
   readonly bucket: Int32Array;
   readonly bucketStart: Int32Array;
   readonly open: readonly number[];
@@ -48,7 +51,7 @@ export class Slots {
   /** Per slot: the first operation to return among those ordered after its write, or -1. Computed lazily. */
   private firstReturnAfter: Int32Array | null = null;
   private latest: Int32Array | null = null;
-  /** Where `lowestSlot` starts its search. */
+  /** The previous result of `lowestSlot`, from which its next search starts. */
   private near = 1;
 
   constructor(plan: PackedHistory, initial: number) {
@@ -120,8 +123,9 @@ export class Slots {
   }
 
   /**
-   * Checks real time along write 1, bucket 1, write 2, and so on. No operation may return before one at an
-   * earlier position was called. Operations within a bucket are unordered.
+   * Checks that the revision order respects real time. That order is: the write of slot 1, the reads of slot
+   * 1 (its bucket), the write of slot 2, and so on. No operation may return before an operation earlier in
+   * this order was called. Reads of the same slot are unordered.
    */
   walk(): void {
     const { role } = this.plan.columns;
@@ -162,7 +166,10 @@ export class Slots {
     return low <= high && (openBelow[high + 1] as number) > (openBelow[low] as number);
   }
 
-  /** How many open slots there are up to a slot, itself included: the index of the first above it. */
+  /**
+   * Returns the number of open slots at or below `slot`. This is also the index in `open` of the first open
+   * slot above it.
+   */
   openBelowOrAt(slot: number): number {
     return this.openBelow[Math.max(0, Math.min(this.count, slot)) + 1] as number;
   }
@@ -178,8 +185,9 @@ export class Slots {
   }
 
   /**
-   * The lowest slot that an operation fits. `fits` is monotone and queries come roughly in call order, so
-   * this gallops from the previous result.
+   * Returns the earliest slot that the operation can have produced, given its call time. `fits` is monotone
+   * in the slot and queries come roughly in call order, so this uses an exponential search from the previous
+   * result.
    */
   lowestSlot(operation: number): number {
     let [low, high, step] = [1, this.count + 1, 64];
@@ -201,8 +209,8 @@ export class Slots {
   }
 
   /**
-   * The first bucket in which an operation can go: nothing from the next write on had returned before its
-   * call.
+   * Returns the earliest slot whose state the operation can have observed. No operation from the next slot's
+   * write onwards may have returned before the operation was called.
    */
   lowestBucket(operation: number): number {
     const slot = this.lowestSlot(operation);
@@ -211,8 +219,8 @@ export class Slots {
   }
 
   /**
-   * The last bucket in which an operation can go: it did not return before the call of anything up to that
-   * revision's write.
+   * Returns the latest slot whose state the operation can have observed. The operation must not have returned
+   * before that slot's write, or any earlier operation, was called.
    */
   highestBucket(operation: number): number {
     let [low, high] = [0, this.count];
@@ -258,14 +266,20 @@ export class Slots {
     );
   }
 
-  /** The slot that a completed compaction compacted, which it must follow. 0 for other operations. */
+  /**
+   * If operation `i` is a successful compaction, returns the slot of the revision that it compacted, after
+   * which it must be ordered. Otherwise returns 0.
+   */
   private compactedSlot(i: number): number {
     const { input, outcome } = this.plan.at(i);
     if (input.kind !== 'compact' || outcome.status !== 'ok' || outcome.output.kind === 'error') return 0;
     return input.compact.revision - this.initial;
   }
 
-  /** The last-called operation up to and including the slot's write, excluding its bucket. -1 for none. */
+  /**
+   * Returns the operation that was called last among the slot's write and all operations at earlier
+   * revisions, or -1 if there is none.
+   */
   latestCall(slot: number): number {
     this.latest ??= this.latestCalls();
     return this.latest[slot] as number;

@@ -46,8 +46,8 @@ export class WatchConstraints {
   }
 
   /**
-   * Converts the events to reads of the state, once per change. A missing previous pair is ignored, because
-   * it may have been compacted.
+   * Converts the watch events to reads of the store's state at their revisions, without duplicates. An event
+   * without a previous pair says nothing about the earlier state, because that state may have been compacted.
    */
   reads(): PastRead[] {
     const found = new Map<string, PastRead>();

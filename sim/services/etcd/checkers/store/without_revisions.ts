@@ -47,7 +47,9 @@ export function checkWholeStore(
     isCheckedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
   if (!relevant.every(isCheckable)) return null;
   const partOf = partsByTouch(relevant);
-  // One member serves a compare-only txn from its local state (etcd: isTxnSerializable).
+  // A txn that contains only compares is served from one member's possibly stale state (etcd:
+  // isTxnSerializable). Move its call time to the start of the history, so that it may observe any earlier
+  // state.
   const first = {
     callNs: relevant.reduce((least, { callNs }) => Math.min(least, callNs), 0),
     callSequence: -1,
@@ -123,7 +125,7 @@ interface Held {
   readonly version: number;
 }
 
-/** The existing keys in byte order. Immutable. */
+/** The model's immutable state: the existing keys in byte order, each with its value and version. */
 type StoreState = ReadonlyMap<ByteString, Held>;
 
 /** Whether values and versions are enough to check a request: it uses no revision, lease or sort order. */

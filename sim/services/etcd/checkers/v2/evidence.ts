@@ -63,7 +63,10 @@ export function settle(
 
 // --- operations without a response
 
-/** Maps each unclaimed index to the only operation that can have caused it. */
+/**
+ * For each store index that only a watch event reports, finds the operations without a response that can have
+ * caused it. Returns the indexes that have exactly one such operation, mapped to that operation.
+ */
 function resolve(
   operations: readonly V2Operation[],
   changes: KnownChanges,
@@ -256,7 +259,7 @@ export interface KnownChange {
   readonly action: V2Action;
   readonly key: string;
   readonly node: V2NodeView;
-  /** Null if there was no previous node. Undefined if unknown. */
+  /** The node before the change. Null if there was none, and undefined if it is unknown. */
   readonly prevNode: V2NodeView | null | undefined;
   /** True if it only extended the node's TTL. Watchers are not notified of that. */
   readonly isRefresh: boolean;
@@ -269,7 +272,7 @@ export interface KnownChange {
 /** All reported changes, by index. */
 export class KnownChanges {
   private readonly byIndex = new Map<number, KnownChange>();
-  /** Ascending. */
+  /** The indexes of all known changes, in ascending order. */
   private readonly indexes: readonly number[];
 
   constructor(operations: readonly V2Operation[], watches: readonly V2Watch[]) {
@@ -402,7 +405,7 @@ export function formatV2Change({ action, key, node, index }: KnownChange): Struc
   return formatChange(action, key, node.value, index);
 }
 
-/** `set(/a, "x") of index 7` */
+/** Formats a change for a message: `set(/a, "x") of index 7`. */
 function formatChange(
   action: string,
   key: string,

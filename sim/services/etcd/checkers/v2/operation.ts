@@ -17,7 +17,8 @@ export const v2Kinds = [
 ] as const;
 
 /**
- * `expire` is not a client request. It models a node's TTL elapsing.
+ * The kind of a v2 operation. `expire` is not a client request: it models a node's TTL elapsing.
+ *
  * @useDeclaredType
  */
 export type V2Kind = (typeof v2Kinds)[number] | 'expire';
@@ -38,13 +39,13 @@ export interface V2Request {
   readonly prevValue?: string;
   /** For a compare-and-swap or compare-and-delete: the modified index that the node must have. */
   readonly prevIndex?: number;
-  /** Seconds from the call. If absent, the node never expires. */
+  /** The node's time to live, in seconds from the call. If absent, the node never expires. */
   readonly ttl?: number;
-  /** For a get without quorum=true, which may return any earlier state. */
+  /** True for a get without `quorum=true`, which may return any earlier state. */
   readonly stale?: boolean;
   /**
-   * The id of the operation that set the node's TTL. A change carries its own id, and an `expire` that of the
-   * change it belongs to.
+   * Links an `expire` to the write that set the node's TTL. A write has its own operation id here, and the
+   * matching `expire` has the id of that write.
    */
   readonly owner?: number;
 }
@@ -97,7 +98,7 @@ export interface V2WatchEvent {
   readonly action: V2Action;
   /** The node that changed. */
   readonly node: V2NodeView & { readonly key: string };
-  /** Null if the event reports that there was no previous node. */
+  /** The node before the change. Null if the event reports that there was none. */
   readonly prevNode?: V2NodeView | null;
   /** The virtual time at which the client received the event. */
   readonly atNs: number;
@@ -110,10 +111,10 @@ export interface V2Watch {
   readonly key: string;
   readonly recursive: boolean;
   readonly stream: boolean;
-  /** 0 to start at the next change. */
+  /** The first store index to watch from, or 0 to start at the next change. */
   readonly waitIndex: number;
   readonly callNs: number;
-  /** Null: it was still open when the history ended. */
+  /** When the watch ended, or null if it was still open at the end of the history. */
   readonly returnNs: number | null;
   /** The store's index when the watch began or was rejected (X-Etcd-Index). Null if not reported. */
   readonly etcdIndex: number | null;
@@ -148,7 +149,7 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf('/')));
 }
 
-/** Digits of the names that a createInOrder makes. */
+/** The length of the zero-padded numeric names that `createInOrder` gives to new nodes. */
 const nameDigits = 20;
 
 /** The name of the node that a createInOrder creates at this index. */

@@ -115,12 +115,12 @@ function keyOf({ input: { kind, key }, outcome, id }: V2Operation): string | nul
   return outcome.output.error === null ? (outcome.output.node?.key ?? key) : null;
 }
 
-/** The index of a change without a response. */
+/** The placeholder for the store index of a change that got no response. */
 const unknownIndex = -1;
 const noOwner = -1;
 
 interface V2Node {
-  /** Null for a directory. */
+  /** The node's value, or null for a directory. */
   readonly value: string | null;
   readonly created: number;
   readonly modified: number;
@@ -145,7 +145,10 @@ interface AppliedEffect {
   readonly path: string;
   readonly node: V2Node | null;
   readonly before: V2Node | null;
-  /** True if a compare involved an unknown index, so that it may also have failed. */
+  /**
+   * True if the request's compare involved a node whose index is unknown, so that the request may have failed
+   * instead.
+   */
   readonly maybeRefused?: boolean;
 }
 
@@ -167,7 +170,10 @@ function hasFileAbove(nodes: ReadonlyMap<string, V2Node>, path: string): boolean
   return false;
 }
 
-/** What the request does at this index. A get changes nothing. */
+/**
+ * Computes the result of applying the request as the change with this store index: the new nodes, or an error
+ * code. A get changes nothing.
+ */
 function effectOf({ nodes, hash }: V2State, request: V2Request, index: number, name: string | null): Effect {
   const path = cleanPath(request.key);
   switch (request.kind) {
@@ -238,7 +244,7 @@ function hashText(from: number, text: string): number {
   return hash;
 }
 
-/** FNV-1a, word by word. */
+/** Mixes one 32-bit word into a hash, as FNV-1a does with a byte. */
 function mixed(hash: number, word: number): number {
   return Math.imul(hash ^ word, 0x01000193);
 }
@@ -409,7 +415,10 @@ function sameIndex(shown: number | undefined, is: number): boolean {
   return shown === undefined || is === unknownIndex || is === 0 || shown === is;
 }
 
-/** A directory shows its children, but not those whose name begins with `_`. */
+/**
+ * Whether a directory listing in a response matches the model's nodes. Children whose name begins with `_`
+ * are hidden and must not be listed.
+ */
 function listsRightly(
   shown: V2NodeView,
   path: string,

@@ -43,7 +43,9 @@ export interface V2History {
 export interface V2HistoryOptions extends CheckOptions {
   /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
   readonly clockErrorNs?: number;
-  /** Every watch that stayed open had time to receive the changes up to this index. 0 if unknown. */
+  /**
+   * The store index up to which every watch that stayed open had time to receive all changes. 0 if unknown.
+   */
   readonly settled?: number;
 }
 
@@ -56,8 +58,9 @@ export interface V2HistoryReport {
 }
 
 /**
- * Checks watches against each other and against the responses. Events at indexes that no response claims
- * resolve open operations and expiries. The store is then checked with that information.
+ * Checks a v2 history's watches against each other and against the responses, and then checks the store for
+ * linearizability. Watch events at indexes that no response reports are first attributed to operations
+ * without a response or to expiries, which narrows the store check.
  */
 export function checkV2History(
   { operations, watches }: V2History,
@@ -108,7 +111,9 @@ function watchChecks(
 const v2HistoryEvents = 1000;
 
 interface ReaderOptions {
-  /** Every watch that stayed open had time to receive the changes up to this index. 0 if unknown. */
+  /**
+   * The store index up to which every watch that stayed open had time to receive all changes. 0 if unknown.
+   */
   readonly settled: number;
   readonly time: TimeText;
 }
@@ -304,8 +309,8 @@ class V2WatchReader {
       this.repeats = 0;
       return null;
     }
-    // etcd notifies a stream on a removed node twice: once for the removal, and once for the change at its
-    // path.
+    // A streaming watch on a removed node legitimately receives the event twice. etcd notifies it once for
+    // the node's removal and once for the change at its path.
     this.repeats++;
     if (this.repeats === 1 && isRemoval(action) && cleanPath(node.key) === this.key) return null;
     return this.fail('ordered', index, atNs, (context) =>
