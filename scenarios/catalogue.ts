@@ -8,12 +8,15 @@ import { modelScenarios } from './models/index.ts';
 
 export { catalogue };
 
-/** The etcd scenarios, followed by those of the models that etcd is compared with. */
+/**
+ * All listed scenarios: those for etcd, followed by those for the models of other systems, such as Redis and
+ * ZooKeeper.
+ */
 export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...modelScenarios];
 
 /**
- * Scenarios that can be found by name but are not listed: lessons, an empty cluster and the scripts of
- * injected bugs.
+ * Scenarios that can be run by name but that `detcd list` does not show: lessons, recorded fault schedules,
+ * an empty cluster, and the scenarios that reproduce injected bugs.
  */
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,

@@ -17,7 +17,10 @@ const groups: readonly (readonly [heading: string, names: RegExp])[] = [
   ['etcd: auth and hostile clients', /auth|hostile|bad-clients/],
 ];
 
-/** Returns the heading for a built-in scenario. A new scenario needs no entry here: there is a default. */
+/**
+ * Returns the heading under which a built-in scenario is listed. A scenario that matches no pattern gets a
+ * default heading, so a new one needs no entry here.
+ */
 export function groupOf(name: string): string {
   return groups.find(([, names]) => names.test(name))?.[0] ?? 'etcd: workloads and mixed faults';
 }

@@ -1,7 +1,8 @@
 /**
- * `npm test` compiles the product first, so its tests import it from dist/ with Node's own loader. Vitest's
- * loader would transform the code again and turn every use of an import into a getter call. Plain `npx
- * vitest` compiles nothing and uses the sources.
+ * A Vitest plugin that redirects imports of product code to the compiled files in dist/, which Node then
+ * loads directly. Vitest's own loader is slower, because it transforms the code again and turns every use of
+ * an import into a getter call. `npm test` compiles first and uses this plugin. Plain `npx vitest` uses the
+ * sources.
  */
 import { relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';

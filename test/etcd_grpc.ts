@@ -7,7 +7,9 @@ export interface GrpcResult {
   readonly body: Uint8Array;
 }
 
-/** Longer than etcd's own request timeout. */
+/**
+ * The timeout for one call. It is longer than etcd's own request timeout, so that etcd's error arrives first.
+ */
 const callMsMax = 12_000;
 
 export class GrpcSession {

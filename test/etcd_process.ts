@@ -19,9 +19,15 @@ import { freePort } from './free_port.ts';
 const startMsMax = 15_000;
 const callMsMax = 12_000;
 const stopMsMax = 5000;
-/** Starts are retried, because another process may take a chosen port before etcd listens on it. */
+/**
+ * The maximum number of attempts to start etcd. A start can fail because another process takes a chosen port
+ * before etcd listens on it.
+ */
 const startsMax = 3;
-/** Space for a few concurrent etcd processes, each with two preallocated WAL segments and a database. */
+/**
+ * The free space that /dev/shm needs in order to hold data directories. It is enough for a few concurrent
+ * etcd processes, each with two preallocated WAL segments and a database.
+ */
 const memoryBytesMin = 2 ** 30;
 const remedy = 'apt-get install etcd-server etcd-client';
 
@@ -101,7 +107,7 @@ export class EtcdProcess {
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
     this.child = spawn('etcd', [...args, ...(options.args ?? [])], {
       stdio: ['ignore', 'ignore', 'pipe'],
-      // etcd writes the expiry times in a v2 snapshot in the local time zone.
+      // Fix the time zone, because etcd writes the expiry times in a v2 snapshot in local time.
       env: { ...process.env, TZ: 'UTC' },
     });
     const keep = (text: string): void => void (this.log = (this.log + text).slice(-4000));

@@ -7,7 +7,10 @@
  */
 import { createServer, type Server } from 'node:net';
 
-/** Above the fixed ports in the documentation's examples, and below 32768. */
+/**
+ * The first port of the range that tests use. The range is above the fixed ports in the documentation's
+ * examples, and below the kernel's ephemeral ports, which start at 32768.
+ */
 const firstPort = 23_000;
 const blockSize = 200;
 const blockCount = 45;

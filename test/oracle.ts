@@ -1,7 +1,13 @@
-/** Oracles are optional: real programs and data that a machine may not have. The gate requires them. */
+/**
+ * Whether a missing oracle fails its tests instead of skipping them. Oracles are real programs and data, such
+ * as etcd, that a machine may not have. The merge gate sets DETCD_REQUIRE_ORACLES=1.
+ */
 export const oraclesRequired = process.env['DETCD_REQUIRE_ORACLES'] === '1';
 
-/** The environment variable that lists the oracles already reported missing, also by a parent process. */
+/**
+ * The environment variable that lists the oracles already reported as missing. Child processes inherit it, so
+ * that they do not repeat the notice.
+ */
 const reportedVariable = 'DETCD_ORACLES_SKIPPED';
 
 /**

@@ -1,7 +1,10 @@
 /** Randomized tests draw from one seed: 1 in the merge gate, a fresh one in `npm run test:full`. */
 import * as fc from 'fast-check';
 
-/** From DETCD_TEST_SEED. (DETCD_SEED belongs to `simTest`, which some of these tests run.) */
+/**
+ * The seed of all randomized tests, from DETCD_TEST_SEED. It is not named DETCD_SEED, because `simTest` reads
+ * that variable and some of these tests run `simTest`.
+ */
 export const testSeed = Number(process.env['DETCD_TEST_SEED'] ?? 1);
 
 fc.configureGlobal({ seed: testSeed });

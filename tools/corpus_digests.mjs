@@ -1,5 +1,5 @@
-// Prints the corpus's digests as JSON: three short runs of every built-in scenario, from the compiled code.
-// It imports no Node module, so any engine that has a `process` global can run it.
+// Makes three short runs of every built-in scenario with the compiled code, and prints their trace digests as
+// JSON. It imports no Node module, so any JavaScript engine that has a `process` global can run it.
 import { allScenarios } from '../dist/scenarios/catalogue.js';
 import { runScenario } from '../dist/sim/run/run.js';
 

@@ -1,6 +1,6 @@
-// `node tools/engines.mjs [FOLDER]`: checks that other JavaScript engines compute the pinned digests. The
-// engines are installed from npm into FOLDER (default: a folder in the temporary directory, kept between
-// runs).
+// `node tools/engines.mjs [FOLDER]`: checks that simulations are identical in other JavaScript engines, by
+// comparing their trace digests with those in test/etcd/testdata/digests.json. The engines are installed from
+// npm into FOLDER (default: a folder in the temporary directory, kept between runs).
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -52,7 +52,10 @@ export function binaryOf(engine, folder = defaultFolder) {
   return existsSync(binary) && spawnSync(binary, ['--version']).status === 0 ? binary : null;
 }
 
-/** Computes the corpus's digests with this engine, from the output of `npm run build`. */
+/**
+ * Runs corpus_digests.mjs with this engine and returns the trace digests by scenario. Requires `npm run
+ * build`.
+ */
 export function digestsWith(binary) {
   const script = fileURLToPath(new URL('corpus_digests.mjs', import.meta.url));
   const { status, stdout, stderr } = spawnSync(binary, [script], { cwd: root, encoding: 'utf8' });
@@ -60,7 +63,7 @@ export function digestsWith(binary) {
   return JSON.parse(stdout);
 }
 
-/** Returns the pinned scenarios whose digests differ, with the found and the pinned values. */
+/** Returns the scenarios whose digests differ from the stored (`pinned`) ones, with both values. */
 export function differences(found, pinned) {
   return Object.keys(pinned)
     .filter((name) => JSON.stringify(found[name]) !== JSON.stringify(pinned[name]))

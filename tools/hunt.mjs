@@ -18,7 +18,7 @@ run(bin('vitest'), ['run', 'test/bugs/document.test.ts'], {
   shell,
   env: { ...process.env, DETCD_UPDATE: '1' },
 });
-// Store the fault schedules of the new findings, which this test replays.
+// This test replays the fault schedules that found the bugs. With DETCD_UPDATE it stores the new schedules.
 run(bin('vitest'), ['run', '--config', 'test/long/vitest.config.ts', 'test/bugs/found.long.test.ts'], {
   shell,
   env: { ...process.env, DETCD_UPDATE: '1' },

@@ -47,7 +47,8 @@ const bundled = [
   'bcryptjs',
   'seedrandom',
   'sorted-btree',
-  // gRPC reflection. protobufjs has an install script, so these cannot be dependencies.
+  // These packages implement gRPC reflection. They are bundled because protobufjs has an install script,
+  // which detcd's dependencies must not have.
   '@grpc/proto-loader',
   '@grpc/reflection',
   'protobufjs',

@@ -1,4 +1,5 @@
-// `npm run test:examples [-- OPTIONS]`: builds detcd, installs the examples' dependencies and runs their tests.
+// `npm run test:examples [-- OPTIONS]`: builds detcd, installs the dependencies of the examples and runs
+// their tests.
 import { join } from 'node:path';
 import { install, root, run } from './setup.mjs';
 

@@ -1,4 +1,5 @@
-// `npm run test:full [PART...]`: every suite, on a fresh seed. `.ci/run` runs a sample of them on a fixed seed.
+// `npm run test:full [PART...]`: runs every test suite with a new random seed. `.ci/run` runs only a sample
+// of them, with a fixed seed.
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { fail, requireNode, root } from './setup.mjs';

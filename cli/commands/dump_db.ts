@@ -87,7 +87,10 @@ function bucketSize({ buckets }: DbDump, wanted: string, path: string): number {
   throw new UsageError(`detcd ${commandName}: ${path} has no bucket "${wanted}". ${has}`);
 }
 
-/** The database's path relative to a data directory, its `member` or its `member/snap`. */
+/**
+ * The paths at which to look for the database, if the user named a data directory, its `member` or its
+ * `member/snap`.
+ */
 const places = ['member/snap/db', 'snap/db', 'db'] as const;
 
 function readFile(path: string): Uint8Array {
@@ -176,7 +179,7 @@ function pairsJson(bucket: string, pairs: readonly DumpedPair[], total: number):
 type PairFormatter = (key: Uint8Array, value: Uint8Array) => string;
 
 const lease: MessageFormat = { 1: ['id', 'id'], 2: ['ttl', 'number'], 3: ['remaining_ttl', 'number'] };
-/** authpb.User and Role. */
+/** The fields of etcd's `authpb.User` record. `role` below does the same for `authpb.Role`. */
 const user: MessageFormat = {
   1: ['name', 'text'],
   2: ['password_hash', 'secret'],

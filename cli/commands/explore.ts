@@ -94,7 +94,7 @@ function runExhaustive(flags: ExploreFlags): number {
     throw new UsageError(
       `--members: expected a whole number from 1 to ${exploredMembersMax}, got "${members}".`,
     );
-  // Frozen, because all states share this set.
+  // The set is frozen because all explored states share it.
   const bugs = Object.freeze(new TrackedBugs(flags.bug?.map(etcdBugNamed)));
   const budget = new Budget(flags.time ?? defaultBudgetMs, 'explore', !json);
   const found = explore({
@@ -188,7 +188,7 @@ function runGuided(flags: ExploreFlags, name: string): number {
     return covered;
   };
   const guided = flags.plain === true ? null : search(true, runsMax);
-  // The same number of runs as the guided part, so that the two can be compared.
+  // Run as many fresh seeds as the guided search made runs, so that the two results can be compared.
   const plain = search(false, runsMax ?? guided?.runs);
   const parts = [...(guided === null ? [] : [['guided', guided] as const]), ['new seeds', plain] as const];
   const failures = new Map(parts.flatMap(([, { failures: found }]) => [...found]));

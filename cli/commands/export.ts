@@ -122,7 +122,10 @@ function matchesRecording({ trace }: Run, recorded: RunFile, path: string): bool
 /** The virtual time that a member has to flush everything after SIGTERM. */
 const terminationNs = 10_000_000_000;
 
-/** Sends a member SIGTERM and runs until it has exited. False if its disk fails or stalls. */
+/**
+ * Sends a member SIGTERM and runs the simulation until it has exited. Returns false if the member was down,
+ * or could not stop cleanly because its disk failed or stalled.
+ */
 export function terminateMember(run: Run, number: number): boolean {
   const process = clusterOf(run).processes[number - 1];
   if (process?.isUp !== true) return false;
@@ -177,7 +180,7 @@ function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, 
   print('');
   print(`  wrote       ${plural(image.files.length, 'file')} to ${directory}`);
   print(`  look at it  npx detcd dump-logs ${directory}`);
-  // etcd cannot start without a database.
+  // Suggest starting etcd only if there is a database, because etcd cannot start without one.
   if (image.files.some(({ path }) => path === 'member/snap/db')) {
     print(`  start it    etcd --data-dir ${directory} --force-new-cluster`);
   }

@@ -154,14 +154,15 @@ function resolveNames(fault: object, faults: FaultRegistry, { lanes, dns, sizes 
 }
 
 /**
- * Returns the given faults that the run did not record because they did not apply, such as a crash of a
- * member that is already down, or a disk fault that the fault atlas rejects.
+ * Returns the user's faults that had no effect, and are therefore missing from the run's fault schedule.
+ * Examples are a crash of a member that is already down, and a disk fault that was refused because the
+ * cluster could not have recovered from it.
  */
 function withoutEffect(
   given: readonly ScheduledFault[],
   { faultSchedule }: RunInfo,
 ): readonly ScheduledFault[] {
-  // Sorted, so that the order in which the user wrote the fields does not matter.
+  // Sort the fields, so that the order in which the user wrote them does not matter.
   const keyOf = (each: ScheduledFault): string =>
     JSON.stringify(Object.entries(each).toSorted(([a], [b]) => (a < b ? -1 : 1)));
   const done = new Set(faultSchedule.map(keyOf));
@@ -192,7 +193,8 @@ function parseObject(json: string): Readonly<Record<string, unknown>> {
 }
 
 function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
-  // The recorded schedule has the nemesis's faults, or the given schedule if the request had one.
+  // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
+  // listed them.
   const recorded = original.faultSchedule;
   try {
     return forkRun(request, recorded, fork);

@@ -76,7 +76,7 @@ function importDirectories(
   });
 }
 
-// --- what was opened
+// --- reporting the members that started
 
 function openedJson({ member, cluster, ...facts }: OpenedMember): unknown {
   return { ...facts, member: hexId(member), cluster: hexId(cluster) };
@@ -97,7 +97,7 @@ function printOpened(members: readonly OpenedMember[]): void {
   print('');
 }
 
-// --- what is there
+// --- reporting the contents of a directory (--check)
 
 function asJson({ path, inspection: examined, directory }: ImportedMember): unknown {
   const { wal, snaps, appliedIndex, members, faults } = examined;
@@ -157,7 +157,10 @@ type OpenResult =
   | { readonly kind: 'refused'; readonly message: string };
 
 const stepNs = 5_000_000;
-/** Long enough to boot and apply the committed entries, but shorter than an election timeout. */
+/**
+ * The virtual time that the members get to boot and apply their committed entries. It is shorter than an
+ * election timeout.
+ */
 const openingNs = 900_000_000;
 
 /** Boots the members in a throwaway simulation until each has applied its committed entries. */
@@ -194,7 +197,8 @@ function hasOpened(
 
 function factsOf(name: string, member: Member, { directory }: ImportedMember): OpenedMember {
   const { store, term, appliedIndex } = member;
-  if (store === null) throw new Error(`internal error: ${name} has started, but its key-value store is not open`);
+  if (store === null)
+    throw new Error(`internal error: ${name} has started, but its key-value store is not open`);
   const { currentRevision: revision, compactRevision } = store;
   const everything = keyRange(fromText('\0'), fromText('\0'));
   return {

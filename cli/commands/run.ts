@@ -32,7 +32,7 @@ export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
   readonly history?: string;
 }
 
-/** `--history`, for `writeHistory`. */
+/** Defines the `--history` flag, which `writeHistory` implements. */
 export function historyOption(): Option {
   return new Option(
     '--history <FILE>',
@@ -66,7 +66,7 @@ interface RunLabels {
   readonly json: object;
 }
 
-/** Runs, writes the files, and prints the verdict. Returns the exit code. */
+/** Runs the scenario, writes its trace and report, and prints the verdict. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file, wallMs } = execute(request, !json);

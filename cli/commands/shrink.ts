@@ -29,7 +29,10 @@ import { ShrinkThreads } from '../../sim/api/shrink_pool.ts';
 const defaultBudgetMs = 60_000;
 const jobsMax = 1024;
 
-/** Above this run time, worker threads pay off: they need about this long to start and warm up. */
+/**
+ * By default, worker threads are used only if one run takes longer than this, because they need about this
+ * long to start and warm up.
+ */
 const longRunMs = 1000;
 
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
@@ -74,7 +77,8 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
   let isChosen = jobs !== undefined;
   try {
     const shrunk = shrink(request, {
-      // The shrinker reads this after the original run, so `elapsedMs` is then the duration of one run.
+      // The shrinker first reads this property after it has repeated the original run, so `elapsedMs` is then
+      // the duration of one run.
       get parallel() {
         if (!isChosen && budget.elapsedMs > longRunMs) threads = started(availableParallelism());
         isChosen = true;

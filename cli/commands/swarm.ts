@@ -106,7 +106,8 @@ export function defineSwarm(command: CliCommand): void {
 async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   const { interrupted } = await runSession(options, !json);
   const sharded = options.plan.shard.count > 1;
-  // One shard cannot check the goals: another shard may have reached them.
+  // A goal is a situation that some run of a scenario must reach. A single shard cannot check the goals,
+  // because another shard may have reached them.
   const collected = collect([readResults(options.file)], { checkGoals: !sharded });
   if (json) printJson(reportJson(collected));
   else {
@@ -121,7 +122,7 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
 interface SwarmOptions {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
-  /** Every scenario of the plan, and the canary's. */
+  /** The scenarios that the user chose. `scenarioIn` also finds the scenario of the canary runs. */
   readonly scenarios: readonly ChosenScenario[];
   readonly jobs: number;
   readonly timeMs: number;
@@ -158,7 +159,9 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     from: firstSeed,
     jobs,
   } = flags;
-  // An injected bug makes the canary redundant, and can make goals unreachable.
+  // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
+  // they are off by default. So is the check of the goals, because an injected bug can make a goal
+  // unreachable.
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
   const { goalRuns = bugs.length > 0 ? 0 : goalRunsDefault } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
@@ -226,11 +229,14 @@ export function resultsPath(
   return nth(resume && number > 1 ? number - 1 : number);
 }
 
-/** Returns the scenario with this name, which is one of the chosen ones or the canary's. */
+/**
+ * Returns the scenario with this name. It is either one that the user chose, or the one that canary runs use.
+ */
 function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
   const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
   if (found !== undefined) return found;
-  if (name !== canary.scenario) throw new Error(`internal error: a result names the scenario ${name}, which is not part of this swarm`);
+  if (name !== canary.scenario)
+    throw new Error(`internal error: a result names the scenario ${name}, which is not part of this swarm`);
   return scenarioNamed(name);
 }
 
@@ -255,7 +261,7 @@ async function runSession(
   const onInterrupt = (): void => {
     stop.requested = true;
   };
-  // `once`, so that a second Ctrl+C ends the process immediately.
+  // The handler runs only once, so that a second Ctrl+C ends the process immediately.
   process.once('SIGINT', onInterrupt);
   try {
     const campaign = {
@@ -334,9 +340,9 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
 function countRemainingRuns(plan: SwarmPlan, before: readonly SwarmResult[]): number {
   if (plan.runs === Infinity) return Infinity;
   const done = new Set(before.map(runKey));
-  let limits = 0;
-  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) limits++;
-  return limits;
+  let remaining = 0;
+  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) remaining++;
+  return remaining;
 }
 
 function workerSettings({ settings, scenarios }: SwarmOptions): WorkerSettings {
@@ -353,7 +359,7 @@ interface SessionLimits {
   readonly timeMs: number;
 }
 
-/** `134/210 runs  312 seeds/min  15 s left  2 failed` */
+/** Formats the progress of a swarm, such as `134/210 runs  312 seeds/min  15 s left  2 failed`. */
 export function progressLine(
   { results: made, elapsedMs }: CampaignState,
   { runs, timeMs }: SessionLimits,

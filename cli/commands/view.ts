@@ -106,7 +106,9 @@ async function liveContent(path: string): Promise<ViewerContent> {
   };
 }
 
-/** Errors are ignored: without a browser, the user still has the printed URL. */
+/**
+ * Opens the URL in the default browser. Errors are ignored, because the user can still open the printed URL.
+ */
 function openInBrowser(link: string): void {
   const openers: Partial<Record<string, string>> = { darwin: 'open', win32: 'explorer' };
   spawn(openers[process.platform] ?? 'xdg-open', [link], { stdio: 'ignore', detached: true })

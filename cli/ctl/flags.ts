@@ -16,7 +16,7 @@ export interface FlagSpec {
   readonly help: string;
 }
 
-function faultLabel(kind: FlagKind, kindDefault: string) {
+function flagOfKind(kind: FlagKind, kindDefault: string) {
   return (name: string, help: string, defaultValue: string = kindDefault): FlagSpec => ({
     name,
     kind,
@@ -25,12 +25,12 @@ function faultLabel(kind: FlagKind, kindDefault: string) {
   });
 }
 
-export const boolFlag = faultLabel('bool', 'false');
-export const textFlag = faultLabel('string', '');
-export const int64Flag = faultLabel('int64', '0');
-export const intFlag = faultLabel('int', '0');
-const durationFlag = faultLabel('duration', '0s');
-const listFlag = faultLabel('stringSlice', '');
+export const boolFlag = flagOfKind('bool', 'false');
+export const textFlag = flagOfKind('string', '');
+export const int64Flag = flagOfKind('int64', '0');
+export const intFlag = flagOfKind('int', '0');
+const durationFlag = flagOfKind('duration', '0s');
+const listFlag = flagOfKind('stringSlice', '');
 
 /** etcdctl 3.4's global flags, which every command accepts. */
 export const globalFlags: readonly FlagSpec[] = [

@@ -1,4 +1,4 @@
-// Changes the keys during the test.
+// Acts as an administrator during the test: sets the port to a series of valid and invalid values.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

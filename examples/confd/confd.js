@@ -1,5 +1,5 @@
-// After any power loss the config file is complete and has passed the check. An interrupted reload is
-// retried.
+// Renders a config file from keys in etcd, validates it with `check`, and calls `reload`. Even after a power
+// loss the file is complete and valid, and an interrupted reload is retried.
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { mirror, treeOf } from 'example-mirror';

@@ -1,4 +1,4 @@
-// A simulated machine has no shell: here the check and the reload are functions.
+// Runs confd in the simulator. There is no shell there, so `check` and `reload` are functions, not commands.
 import { existsSync, readFileSync } from 'node:fs';
 import { confd } from './confd.js';
 

@@ -1,5 +1,5 @@
-// Only the leader charges. But it learns late that it has lost leadership, and it may crash between charging
-// an invoice and recording the charge.
+// Only the elected leader charges invoices. It can still charge twice: it learns late that it has lost
+// leadership, and it may crash between charging an invoice and recording the charge.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

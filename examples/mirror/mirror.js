@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, Range } from 'etcd3';
 
 /**
- * A partitioned member keeps a watch open but silent, so all keys are re-read from a quorum at this interval.
+ * How often all keys are re-read from a quorum. A watch on a partitioned member stays open but gets no
+ * events.
  */
 const refreshMs = 10_000;
 

@@ -1,4 +1,4 @@
-// Changes the key during the test.
+// Changes the `config` key at a random time while the service is starting.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

@@ -10,7 +10,7 @@ const deploying = (more: Record<string, string>) =>
       admin: node('./admin.ts', { env }),
     },
     durationMs: 3000,
-    nemesis: { faults: [] }, // a race needs no fault
+    nemesis: { faults: [] }, // this race occurs without any faults
     check: ({ logs, services }) =>
       logs('configured').at(-1)?.value === services.etcd.keys().config || 'it missed the change',
   });

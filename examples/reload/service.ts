@@ -8,7 +8,7 @@ const use = (value?: Buffer) => console.log('configured', { value: value?.toStri
 
 const { kvs, header } = await etcd.get('config').exec();
 use(kvs[0]?.value);
-await sleep(200); // it opens its pools, warms its caches
+await sleep(200); // simulates startup work, such as opening connection pools
 
 const watch = etcd.watch().key('config');
 if (process.env.FROM_REVISION) watch.startRevision(String(BigInt(header.revision) + 1n));

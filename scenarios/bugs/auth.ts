@@ -295,7 +295,8 @@ const txnHalfChecked: InjectedBug = {
   id: 'txn-half-checked',
   code: 'A5',
   source: 'CVE-2026-33343, CVE-2026-44283',
-  versions: 'etcd 3.5.0 to 3.5.29 and 3.6.0 to 3.6.10 (the check of nested txns was fixed two releases earlier)',
+  versions:
+    'etcd 3.5.0 to 3.5.29 and 3.6.0 to 3.6.10 (the check of nested txns was fixed two releases earlier)',
   title: 'A nested txn skips the permission check',
   cause:
     'The permission check for a txn (transaction) examined the keys of each get, put and delete in it. Since etcd 3.3, a txn can also contain another txn. The check had no case for that, so it skipped the nested txn and all its operations. The check of a put was incomplete too: it covered the written key, but not the previous value that the put can return or the lease that it can attach. The fix checks every operation in full, at any depth.',

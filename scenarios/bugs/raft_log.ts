@@ -111,7 +111,8 @@ const selfCountedAtAppend: InjectedBug = {
   check: 'raft/commit-quorum',
   missed:
     'The member restarts with an intact log and a state that matches the log. Only the client knows that the write ever happened.',
-  lesson: 'The leader must wait for its own disk like any other member, especially when it is the only member.',
+  lesson:
+    'The leader must wait for its own disk like any other member, especially when it is the only member.',
   script: {
     schedule: [
       'The only member crashes just before it saves a write that it has acknowledged.',
@@ -148,7 +149,8 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
     'A member that receives a snapshot writes two records to its write-ahead log (WAL): a snapshot record, and the hard state (term, vote and commit index), whose commit index is the snapshot’s index. At startup, a snapshot that has no snapshot record is ignored. So if the hard state is written first and the member crashes between the two writes, its commit index points beyond the end of its log, and it cannot start. detcd’s WAL reader is strict: it rejects this order even when both records are present.',
   guarantee: 'After a power loss at any point, the member can start from what is on disk (Raft thesis 3.8).',
   check: 'storage/healthy-disk',
-  missed: 'The cluster continues with the other members, so a member that fails at every restart is easy to overlook.',
+  missed:
+    'The cluster continues with the other members, so a member that fails at every restart is easy to overlook.',
   lesson: 'Write a record before anything that refers to it, so that every prefix of the log is valid.',
   script: {
     schedule: [

@@ -18,7 +18,8 @@ const silentToLowerLeader: InjectedBug = {
     'A member increases its term while partitioned, then rejoins a cluster whose leader has a lower term. Its vote requests do not depose the leader, because with CheckQuorum, members that have an active leader ignore candidates. The rejoining member must therefore respond to the leader’s messages, although their term is lower than its own. The higher term in the response makes the leader step down, and all members converge on a new term. With this bug the member drops those messages instead, and stays out of the cluster until the leader changes.',
   guarantee: 'A member that is up and connected rejoins the cluster (Raft thesis 4.2.3, 9.6: liveness).',
   check: 'etcd/convergence',
-  missed: 'The other members form a quorum and serve every client. The excluded member is up and connected, but gets no entries.',
+  missed:
+    'The other members form a quorum and serve every client. The excluded member is up and connected, but gets no entries.',
   lesson: 'A leader that ignores candidates still needs a way to learn that its term is stale.',
   script: {
     schedule: [
@@ -219,7 +220,8 @@ const ackBeforeConfChange: InjectedBug = {
     'The raft library considers a committed membership change applied as soon as it hands the change to the state machine, although the state machine may process it later. A follower must therefore delay its acknowledgements until the change has really been processed. With this bug it does not wait, so the leader proceeds to the next change. The follower is now two changes behind without knowing it. It can win an election with a majority of the old voters that does not overlap a majority of the current voters.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
   check: 'raft/leader-completeness',
-  missed: 'The bug never shows if all members apply entries quickly. A member must be slow exactly between two membership changes.',
+  missed:
+    'The bug never shows if all members apply entries quickly. A member must be slow exactly between two membership changes.',
   lesson: 'An acknowledgement signals readiness for the next step, so send it only when ready.',
   script: {
     schedule: [
@@ -313,7 +315,8 @@ const removalCommitsNothing: InjectedBug = {
   guarantee:
     'A request stored on a quorum gets a response without waiting for another request (Raft thesis 4.1: liveness).',
   check: 'etcd/prompt-responses',
-  missed: 'Under load, the next write commits the stuck entry. A client waits forever only in an otherwise idle cluster.',
+  missed:
+    'Under load, the next write commits the stuck entry. A client waits forever only in an otherwise idle cluster.',
   lesson: 'Recompute the commit index whenever the quorum changes.',
   script: {
     schedule: ['One of two members is removed while a write is in flight.'],
@@ -351,7 +354,8 @@ const messageToAnotherMember: InjectedBug = {
     'A member is replaced by a new one at the same address, with an empty disk and a new id. The other members still have the old member in their configuration and keep sending its messages to that address. With this bug, the new member does not check the recipient id of a message. It accepts a heartbeat meant for the old member, and panics because the heartbeat’s commit index is beyond the end of its empty log.',
   guarantee: 'No member violates its own assertions (etcd: no panic).',
   check: 'etcd/no-panic',
-  missed: 'The other members treat the old member as failed and keep serving all clients. The only symptom is that the replacement never comes up.',
+  missed:
+    'The other members treat the old member as failed and keep serving all clients. The only symptom is that the replacement never comes up.',
   lesson: 'An address is not an identity.',
   script: {
     schedule: [

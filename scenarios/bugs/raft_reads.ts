@@ -171,7 +171,8 @@ const leaseReads: InjectedBug = {
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'raft/read-index',
-  missed: 'On healthy machines, lease-based reads are always correct, and faster than quorum reads. A benchmark cannot detect the bug.',
+  missed:
+    'On healthy machines, lease-based reads are always correct, and faster than quorum reads. A benchmark cannot detect the bug.',
   lesson: 'A lease depends on clocks, and a process can be paused between reading the clock and responding.',
   script: {
     schedule: [
@@ -246,7 +247,8 @@ const singletonReadsEarly: InjectedBug = {
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
   check: 'history/linearizability',
   missed: 'The write is not lost: it is in the log, and shortly afterwards every read returns it.',
-  lesson: 'A single member can serve reads without a quorum round trip, but must still commit an entry in its own term first.',
+  lesson:
+    'A single member can serve reads without a quorum round trip, but must still commit an entry in its own term first.',
   script: {
     schedule: [
       'The only member loses power after acknowledging a write. The new commit index was only in memory.',

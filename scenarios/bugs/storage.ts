@@ -469,7 +469,10 @@ const deletesHiddenFromReaders: InjectedBug = {
     'The deleted record stays visible for at most 100 ms, until the next commit. Only leases, members, users and alarms are affected, because deleting a key puts a tombstone instead of deleting a record.',
   lesson: 'A write buffer must record deletes too.',
   script: {
-    schedule: ['A lease is granted, and its record is committed to the database.', 'The lease is revoked, which deletes its record.'],
+    schedule: [
+      'A lease is granted, and its record is committed to the database.',
+      'The lease is revoked, which deletes its record.',
+    ],
     scenario: {
       name: 'bug-deletes-hidden-from-readers',
       description: 'A lease is granted and revoked.',

@@ -34,7 +34,7 @@ function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMe
 const logCutAtAnyDamage: InjectedBug = {
   id: 'log-cut-at-any-damage',
   code: 'D1',
-  source: 'the opposite mistake to etcd #5230',
+  source: 'the opposite of the bug in etcd #5230',
   versions: 'write-ahead logs in general (a common bug)',
   title: 'The log is truncated at any corruption',
   cause:
@@ -42,7 +42,8 @@ const logCutAtAnyDamage: InjectedBug = {
   guarantee:
     'What a member acknowledged is on its disk after a restart, or the member does not start (Raft thesis 3.8).',
   check: 'raft/durable-state',
-  missed: 'The leader resends the discarded entries, so nothing is lost unless a majority of the members truncate their logs.',
+  missed:
+    'The leader resends the discarded entries, so nothing is lost unless a majority of the members truncate their logs.',
   lesson: 'Repair only the kinds of damage that a crash can cause.',
   script: {
     schedule: [
@@ -234,7 +235,8 @@ const logReopensAtStart: InjectedBug = {
     'After a restart, a member must append new records at the end of its write-ahead log (WAL). With this bug, it reopens the file for writing without seeking to the end, so new records overwrite the oldest ones. The member keeps working because its log is also in memory, but the file is now corrupt.',
   guarantee: 'A member with a healthy disk can always restart (etcd: durability).',
   check: 'storage/healthy-disk',
-  missed: 'The first restart looks fine. Only a second restart reads the records that were written after the first.',
+  missed:
+    'The first restart looks fine. Only a second restart reads the records that were written after the first.',
   lesson: 'One restart tests reading the log. It takes two to test writing it.',
   script: {
     schedule: ['A follower loses power and restarts.', 'It appends entries.', 'It loses power and restarts.'],
@@ -268,7 +270,8 @@ const metaBeforeData: InjectedBug = {
     'A database commit has two steps. It writes and syncs the new data pages, then writes and syncs the meta page, which points to the new root of the B+tree. With this bug, the meta page is written first. A power loss between the two steps leaves a valid meta page that points to pages that were never written, while the pages of the previous commit are marked as free.',
   guarantee: 'A commit is atomic (bbolt: ACID).',
   check: 'storage/healthy-disk',
-  missed: 'The database is vulnerable only for the duration of one sync, and only to a power loss. Killing the process does not lose unsynced data, so it does not expose the bug.',
+  missed:
+    'The database is vulnerable only for the duration of one sync, and only to a power loss. Killing the process does not lose unsynced data, so it does not expose the bug.',
   lesson: 'Write the data, sync, then write the pointer to it.',
   script: {
     schedule: [

@@ -430,7 +430,8 @@ const watchStartsLate: InjectedBug = {
   source: 'none',
   versions: 'none',
   title: 'A watch misses its first event',
-  cause: 'A watcher that starts at a past revision begins reading the history one revision too late, so it misses the event at its start revision.',
+  cause:
+    'A watcher that starts at a past revision begins reading the history one revision too late, so it misses the event at its start revision.',
   guarantee: 'The first event is the first one at or after the start revision (etcd API, resumable).',
   check: 'watch/resumable',
   missed: 'The events that do arrive are correct.',
@@ -444,7 +445,8 @@ const watchSplitsRevision: InjectedBug = {
   source: 'none',
   versions: 'none',
   title: 'One revision’s events are split across responses',
-  cause: 'A transaction that changes several keys produces several events with the same revision. With this bug, each of those events is sent in a separate watch response.',
+  cause:
+    'A transaction that changes several keys produces several events with the same revision. With this bug, each of those events is sent in a separate watch response.',
   guarantee: 'All events of one revision arrive in one response (etcd API, atomic).',
   check: 'watch/atomic',
   missed: 'All events arrive, once and in order.',

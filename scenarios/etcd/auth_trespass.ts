@@ -6,7 +6,10 @@ import type { Script } from '../../sim/world/script.ts';
 import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
-/** The last client. The earlier ones are root and the users. */
+/**
+ * The number of the client that holds leases. It is the last client: the earlier ones act as root and as
+ * ordinary users.
+ */
 const leaseHolder = 6;
 
 /**

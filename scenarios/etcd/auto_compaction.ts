@@ -9,14 +9,16 @@ import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 
 const retentionMs = 2000;
 /**
- * The deadline for a compaction once faults have stopped. A newly started member first samples the revision
- * for a full period.
+ * The time within which an old revision must be compacted once faults have stopped. It is several retention
+ * periods, because a restarted member first records the current revision and waits a full period before it
+ * compacts.
  */
 const dueMs = 5 * retentionMs;
 
 /**
- * Writes a key twice, then reads the first revision until it is compacted. Other clients must not keep
- * writing, or a later compaction would hide a lost one.
+ * Writes a key twice, then keeps reading the first revision until it is compacted. Other clients must not
+ * write continuously. Their writes would trigger later compactions, which would hide a compaction that was
+ * skipped.
  */
 function* probeRetention(client: WorkloadClient): Script {
   const { etcd } = client;

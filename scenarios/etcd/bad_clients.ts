@@ -11,8 +11,8 @@ const vanished = 'a client vanished with a request in flight, a lease and a watc
 const leftBehind = 'left/';
 
 /**
- * A third of the clients are ordinary, a third vanish, and a third stop reading. The last client watches for
- * cleanup.
+ * The workloads, indexed by client number modulo 3: ordinary clients, clients that the nemesis makes vanish,
+ * and clients that it stops from reading responses. The last client runs `watchCleanup` instead.
  */
 const workloads: readonly Workload[] = [
   undisturbed(mixedRegisters),

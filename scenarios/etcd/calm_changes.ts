@@ -24,7 +24,8 @@ export const calmChanges: EtcdScenario = {
   links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 5 * nsPerMs },
   workload: withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
   *nemesis(nemesis) {
-    // The initial members are never removed. Clients connect to them, and would have to wait for a failover.
+    // Never remove the initial members. Clients connect to them, and a failover would delay a response and
+    // fail the check.
     const initialMembers = nemesis.members;
     yield* nemesis.untilLeader();
     for (;;) {

@@ -9,8 +9,8 @@ import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
 
 /**
- * Member numbers from here on have no machine. They are added as learners and never catch up, so the quorum
- * is unaffected.
+ * The first member number that has no machine. Such members are added only as learners and never start, so
+ * they do not affect the quorum.
  */
 const firstAbsent = 100;
 
@@ -24,10 +24,12 @@ function* operator(client: WorkloadClient): Script {
     client.note(outcome.status === 'ok' ? request.kind : outcome.message, {});
     if (request.kind === 'member_remove' && random.chance(1, 3)) absent++;
     yield* client.sleep(random.between(20, 300));
-    // Disarm on every iteration, because an alarm may be raised late or a disarm request may be lost.
+    // Disarm all alarms on every iteration, because an earlier alarm request may take effect late, or an
+    // earlier disarm request may have been lost.
     yield* disarm(client);
   }
-  // An alarm request that timed out may still take effect.
+  // Keep disarming until five checks in a row find no alarm, because an alarm request that timed out may
+  // still take effect.
   for (let quiet = 0; quiet < 5; yield* client.sleep(500)) quiet = (yield* disarm(client)) ? quiet + 1 : 0;
 }
 
@@ -62,7 +64,10 @@ function* disarm({ etcd }: WorkloadClient): Script<boolean> {
   return alarms.length === 0;
 }
 
-/** Ordinary traffic that stops when the load phase ends, because the run waits for all clients. */
+/**
+ * Runs ordinary traffic, but stops when the load phase ends. Otherwise the run would never finish, because it
+ * waits for all clients to return.
+ */
 function* user(client: WorkloadClient): Script {
   const script = etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 50 })(
     client,

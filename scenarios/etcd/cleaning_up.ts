@@ -46,7 +46,10 @@ function* watchFromCompaction(client: WorkloadClient): Script {
   yield* watch.cancel();
 }
 
-/** Writes occasionally, so that some revisions follow the cleaner's deletes. */
+/**
+ * Writes occasionally, so that the store also has revisions after those at which the `cleaner` workload
+ * deletes and compacts.
+ */
 function backgroundWriter(): Workload {
   return function* write(client): Script {
     for (let count = 1; ; count++) {

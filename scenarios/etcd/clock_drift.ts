@@ -5,7 +5,10 @@ import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/l
 const fastLed = 'a leader with a fast clock managed the leases';
 const slowLed = 'a leader with a slow clock managed the leases';
 
-/** Up to 20% fast or slow. The clients and the checks allow for this bound. */
+/**
+ * The maximum clock drift: 20% fast or slow. The lease clients and the checks are configured to tolerate this
+ * much.
+ */
 const driftPpmMax = 200_000;
 
 /** Gives the current leader the maximum clock drift for a few seconds. */

@@ -9,12 +9,12 @@ const caughtUp = 'a member that had crashed at a failpoint caught up';
 const several = 'members crashed at three different failpoints in one run';
 
 /**
- * As in FoundationDB's buggify: a quarter of the failpoints are active in a run, and each hit fires with
- * probability 1/4.
+ * A probability of 1 in 4, used twice, as in FoundationDB's buggify: to choose which failpoints are enabled
+ * in a run, and to decide whether an enabled failpoint fires each time that it is reached.
  */
 const probability = [1, 4] as const;
 
-/** Draws the number of hits to skip before the failpoint fires. */
+/** Draws how many times execution passes the failpoint before it fires. */
 function drawSkippedHits(nemesis: EtcdNemesis): number {
   let hits = 0;
   while (!nemesis.random.chance(...probability)) hits++;

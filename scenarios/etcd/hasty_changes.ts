@@ -7,8 +7,8 @@ const grown = 'a member was added while the leader was disrupted';
 const shrunk = 'a member was removed while the leader was disrupted';
 
 /**
- * Chooses when the second change is requested: at once, slightly later, right after the first takes effect,
- * or under a new leader.
+ * Waits between two membership changes, in one of five random ways: not at all, briefly, until the first
+ * change takes effect, or until a new leader takes over after a leadership transfer or a pause.
  */
 function* waitBetweenChanges(nemesis: EtcdNemesis, leader: number, successor: number): Script {
   const draw = nemesis.random.below(5);
@@ -36,12 +36,14 @@ function* twoChanges(nemesis: EtcdNemesis, leader: number, successor: number): S
   // Sometimes request the same change twice. The duplicate is rejected only at apply time, because both pass
   // the initial check.
   if (random.chance(1, 4)) chosen.fill(chosen[0] ?? leader);
-  // A second learner is also rejected at apply time.
+  // Sometimes add both machines as learners. etcd allows only one learner, so the second request is also
+  // rejected when it is applied.
   const addition = random.chance(1, 4) ? 'addLearner' : 'addMember';
   for (const [position, member] of chosen.entries()) {
     const via = position === 0 || nemesis.leader() === 0 ? leader : nemesis.leader();
-    // A leader of two voters that removes itself may exit before the other learns of the commit. The other
-    // then waits forever for its vote, as in etcd.
+    // Do not let the leader of a two-voter cluster remove itself. It may exit before the other voter learns
+    // that the removal was committed. That voter would then wait forever for the removed member's vote, as it
+    // does in real etcd.
     const voters = nemesis.members.filter((each) => !nemesis.isLearner(each));
     if (member === via && voters.length <= 2) break;
     nemesis.sendAdmin(grows ? addition : 'removeMember', member, via);
@@ -61,7 +63,7 @@ function* disruptLeader(nemesis: EtcdNemesis, leader: number, joined: readonly n
   else if (draw === 1) nemesis.partition([leader, ...joined], others);
   else if (draw === 2) nemesis.pause(leader);
   else nemesis.sendAdmin('moveLeader', nemesis.random.pick(others), leader);
-  // Start only the machines that did become members.
+  // Start only the new machines whose addition succeeded.
   for (const member of joined) if (nemesis.members.includes(member)) nemesis.restart(member);
   yield* nemesis.sleepBetween(500, 4500);
 }

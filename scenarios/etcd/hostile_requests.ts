@@ -16,8 +16,8 @@ export const hostileRequests: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
-      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on
-      // members that stay up.
+      // This scenario checks that ordinary requests succeed promptly, which requires etcd's default knobs and
+      // no crashes.
       knobs: {},
       triggeredFaults: false,
     }),

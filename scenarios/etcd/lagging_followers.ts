@@ -30,7 +30,8 @@ export const laggingFollowers: EtcdScenario = {
       yield* nemesis.sleepBetween(300, 1500);
       const lagging = nemesis.some(2, nemesis.others(leader));
       const [first = 1] = lagging;
-      // Delay only peer messages to the lagging members. Their outgoing and client traffic is unaffected.
+      // Make the members lag, either by holding back the peer messages sent to them or by slowing their
+      // disks. Their outgoing messages and client traffic are not held.
       if (nemesis.random.chance(1, 2)) nemesis.hold(nemesis.others(...lagging), lagging);
       else for (const member of lagging) nemesis.slowDisk(member, { syncMinMs: 30, syncMeanMs: 250 });
       const behind = yield* nemesis.until(
@@ -42,7 +43,8 @@ export const laggingFollowers: EtcdScenario = {
       for (let client = 1; client <= nemesis.clientCount; client++) {
         if (nemesis.random.chance(2, 3)) nemesis.partitionClient(client, nemesis.others(...lagging));
       }
-      // A client fails over only after a full timeout, and the next member may be unreachable too.
+      // Wait several seconds, because a client switches members only after a full timeout, and the next
+      // member that it tries may be unreachable too.
       yield* nemesis.sleepBetween(2500, 5000);
       nemesis.heal();
       for (const member of lagging) nemesis.slowDisk(member, usualDisk);

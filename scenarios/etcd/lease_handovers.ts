@@ -20,7 +20,10 @@ function* restartFollower(nemesis: EtcdNemesis): Script {
   if (yield* nemesis.untilCaughtUp(follower, 2000)) nemesis.reached(restarted);
 }
 
-/** Holds the followers' append acknowledgements, so that the leader stays but commits nothing. */
+/**
+ * Holds back the followers' append responses for a while, so that the leader keeps its leadership but cannot
+ * commit anything.
+ */
 function* stallCommits(nemesis: EtcdNemesis): Script {
   const leader = yield* nemesis.untilLeader();
   if (leader === 0) return;
@@ -62,7 +65,8 @@ export const leaseHandOvers: EtcdScenario = {
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     for (;;) {
-      // Each leader stays for at least `handOverMs`, which the bound on lease lifetime assumes.
+      // Wait at least `handOverMs` between leadership transfers, because the check's limit on lease lifetime
+      // assumes that.
       for (let part = 1; part <= parts; part++) {
         yield* nemesis.sleepBetween(handOverMs / parts, handOverMs / parts + 400);
         if (part < parts) yield* nemesis.random.pick([restartFollower, stallCommits, stallCommits])(nemesis);

@@ -30,7 +30,7 @@ export const longWayBack: EtcdScenario = {
       if (crashes) nemesis.restart(away);
       else nemesis.heal();
       if (slow) {
-        // Aim the crash between the snapshot's arrival and its installation.
+        // Try to crash the member after the snapshot has arrived but before it is installed.
         yield* nemesis.sleepBetween(50, 500);
         yield* nemesis.bounce(away, nemesis.random.between(50, 300));
       }

@@ -35,7 +35,8 @@ export const lyingFsync: EtcdScenario = {
       if (lies && nemesis.isUp(liar) && nemesis.commitIndex(liar) < before) nemesis.reached(forgot);
       if (yield* nemesis.until(() => !nemesis.isUp(liar), 500)) {
         if (lies) nemesis.reached(alone);
-        // Force an election: a new leader has no match index for the member.
+        // The member stopped because the leader expects entries that its disk lost. Force an election,
+        // because a new leader has no match index for it and so lets it catch up.
         yield* nemesis.bounce(nemesis.leader() || liar, 300);
         yield* nemesis.untilLeader();
         nemesis.restart(liar);

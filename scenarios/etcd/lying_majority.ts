@@ -31,7 +31,7 @@ export const lyingMajority: EtcdScenario = {
       }
       const leader = yield* nemesis.untilLeader(8000);
       if (leader !== 0) nemesis.reached(nemesis.commitIndex(leader) < before ? lost : kept);
-      // A member may have stopped because its log was shorter than the leader expected.
+      // Restart any member that stopped itself because its log was shorter than the leader expected.
       for (const member of nemesis.members) nemesis.restart(member);
     }
   },

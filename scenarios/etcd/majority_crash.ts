@@ -17,7 +17,8 @@ export const majorityCrash: EtcdScenario = {
       const leader = yield* nemesis.untilLeader();
       if (leader === 0) continue;
       const victims = [leader, ...nemesis.some(nemesis.majority - 1, nemesis.others(leader))];
-      // Keep new entries from the other members, so that only the victims' own disks can preserve them.
+      // Hold back the leader's messages to the members that will not crash, so that new entries survive only
+      // if the victims wrote them durably.
       nemesis.hold([leader], nemesis.others(...victims));
       yield* nemesis.sleepBetween(100, 600);
       const mode = nemesis.random.pick(['drop', 'drop', 'tear', 'random'] as const);

@@ -31,8 +31,8 @@ function* isolateWithLeader(nemesis: EtcdNemesis, learner: number): Script {
 }
 
 /**
- * Sometimes crashes a member, which may make the next change unsafe. The change comes before or after the
- * others notice the crash.
+ * Sometimes crashes a member, which may make the next membership change unsafe. It may then wait 3 s, so that
+ * the change is tested both before and after the other members notice the crash.
  */
 function* maybeOneDown(nemesis: EtcdNemesis, among: readonly number[]): Script {
   if (!nemesis.random.chance(1, 3)) return;

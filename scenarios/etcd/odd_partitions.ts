@@ -11,7 +11,10 @@ function committed(nemesis: EtcdNemesis): number {
   return Math.max(...nemesis.members.map((member) => nemesis.commitIndex(member)));
 }
 
-/** Each member reaches only its two neighbours. In a cluster of five, that is still a majority. */
+/**
+ * Partitions the cluster into a ring, in which each member reaches only its two neighbours. In a cluster of
+ * five, a member and its neighbours are still a majority.
+ */
 function* ring(nemesis: EtcdNemesis): Script {
   const before = committed(nemesis);
   nemesis.ring();
@@ -31,7 +34,8 @@ function* bridge(nemesis: EtcdNemesis): Script {
 function* threeGroups(nemesis: EtcdNemesis): Script {
   const [alone = 1, ...rest] = nemesis.some(nemesis.members.length);
   nemesis.partition([alone], rest.slice(0, 2), rest.slice(2));
-  // Entries acknowledged before the partition may still be committed.
+  // Wait before reading the commit index, because entries acknowledged before the partition may still be
+  // committed.
   yield* nemesis.sleep(500);
   const before = committed(nemesis);
   yield* nemesis.sleepBetween(1500, 3000);

@@ -16,7 +16,8 @@ function* replicateToMinority(nemesis: EtcdNemesis): Script {
   nemesis.partitionOneWay([leader, ...far], far, ['MsgApp']);
   yield* nemesis.sleepBetween(50, 600);
   if (nemesis.random.chance(2, 3)) nemesis.partition([leader, ally], far);
-  // A leader elected by the rest can send heartbeats, but its appends are dropped.
+  // The remaining members may elect a new leader. Its heartbeats get through to them, but its appends are
+  // dropped.
   yield* nemesis.untilLeader(4000, leader);
   yield* nemesis.sleepBetween(50, 600);
   nemesis.heal();

@@ -33,7 +33,8 @@ export const openLoop: EtcdScenario = {
       for (const member of slow) nemesis.slowDisk(member, usualDisk);
       const next = yield* nemesis.untilLeader();
       const before = nemesis.commitIndex(next);
-      // Enough commits to show that the cluster is draining a backlog.
+      // The goal requires this many commits within 3 s, which shows that the cluster is working through a
+      // backlog of requests.
       const many = nemesis.clientCount * 50;
       if (yield* nemesis.until(() => nemesis.commitIndex(next) > before + many, 3000))
         nemesis.reached(backlogCleared);

@@ -52,7 +52,8 @@ function* makeRoom(client: WorkloadClient): Script {
       const disarm: ClientRequest = { kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID, alarm } };
       yield* etcd.call(disarm);
     }
-    // A lagging member may still apply a write that exceeds the quota, and raise its alarm later.
+    // Stop only after five checks in a row without an alarm, because a lagging member may still apply a write
+    // that exceeds the quota and raise an alarm late.
     quiet = client.over && alarms.length === 0 ? quiet + 1 : 0;
     if (quiet === 5) return;
   }

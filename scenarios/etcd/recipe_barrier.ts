@@ -24,7 +24,11 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 2;
-/** Clients 1 to 3 take part in every round. Client 4 opens and closes the gate that precedes each round. */
+/**
+ * The number of clients that repeatedly enter and leave a double barrier together (one round). They are
+ * clients 1 to 3. Client 4 opens and closes a simple barrier, the gate, that they must pass before each
+ * round.
+ */
 export const participants = 3;
 const gate = bytes('gate');
 
@@ -45,7 +49,7 @@ const came = new Topic<Round>('barrier-came');
 const passed = new Topic<Round>('barrier-passed');
 const leaving = new Topic<Round>('barrier-leaving');
 const left = new Topic<Round>('barrier-left');
-/** The participant lost its session after entering the barrier. */
+/** Logged when a participant loses its session after entering the barrier. */
 const dropped = new Topic<Round>('barrier-dropped');
 const cameAgain = new Topic<Round>('barrier-came-again');
 
@@ -57,7 +61,7 @@ export function barrierWorkload(parts: typeof barrierParts = barrierParts): Work
 }
 
 function* idle(): Script {
-  // Extra clients do nothing, because a round has a fixed number of participants.
+  // Clients beyond the fourth do nothing, because the barrier has a fixed number of participants.
 }
 
 function* keeper(client: WorkloadClient): Script {
@@ -91,7 +95,8 @@ function* participant(client: WorkloadClient, parts: typeof barrierParts): Scrip
 }
 
 /**
- * Returns false if the participant did not enter, because of a timeout or a lost session. It may then retry.
+ * Enters and leaves the double barrier named `round`. Returns false if the participant did not enter, because
+ * of a timeout or a lost session. The caller may then retry.
  */
 function* takePart(client: WorkloadClient, round: string, parts: typeof barrierParts): Script<boolean> {
   const { etcd, random } = client;
@@ -102,7 +107,8 @@ function* takePart(client: WorkloadClient, round: string, parts: typeof barrierP
   const crashes = random.chance(1, 4);
   const entered = yield* barrier.enter(crashes ? random.below(300) : 5000);
   if (entered.status !== 'ok') {
-    // A crashed process leaves its key until the lease expires. One that times out removes its key.
+    // A simulated crash abandons the session, so the participant's key remains until its lease expires. After
+    // a mere timeout, closing the session removes the key.
     if (crashes) yield* session.abandon();
     else yield* session.close(3000);
     return false;

@@ -14,11 +14,14 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 const prefix = bytes('config/');
 /** These two keys always change together. */
 const pair = ['limits', 'routes'].map(bytes);
-/** This key changes rarely, so the next update does not hide a missed change. */
+/**
+ * A key that changes rarely. If a client misses a change to it, the next update is unlikely to overwrite the
+ * stale value and hide the bug.
+ */
 const theme = bytes('theme');
 /**
- * After the last fault, the publisher updates once more and reads the result after `settleMs`. Followers keep
- * running for `followOnMs`.
+ * After the last fault, the publishing client makes one more update, waits `settleMs`, and reads the final
+ * configuration. The clients that follow the configuration keep running for `followOnMs`.
  */
 const settleMs = 5000;
 const followOnMs = 12_000;
@@ -51,7 +54,8 @@ function* publisher(client: WorkloadClient): Script {
     yield* client.sleep(random.below(400));
     const published = yield* publishEpoch(client, epoch, random.chance(1, 3));
     if (published.status !== 'ok' || published.value === null) continue;
-    // Compact, so that a briefly partitioned follower cannot resume its watch.
+    // Sometimes compact the history, so that a briefly partitioned client cannot resume its watch and must
+    // reload the whole configuration.
     if (random.chance(1, 4)) yield* etcd.compact(published.value);
   }
   for (let epoch = 1_000_000; ; epoch++) {
@@ -94,7 +98,8 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
       const configuration = yield* following.next(500);
       if (following.snapshots > Math.max(1, snapshots)) reloaded.note(client, null);
       ({ snapshots } = following);
-      // Do not restart near the end, because this follower must see the final configuration.
+      // Once the load phase is over, do not replace this `ConfigFollower` with a new one, because the check
+      // requires it to see the final configuration.
       if (client.over) steps = Math.max(steps, 2);
       if (configuration === null) continue;
       const values = [...configuration.values].map(([key, value]) => [text(key), text(value)] as const);
@@ -110,7 +115,7 @@ function configFacts(observed: WorkloadRecord): { readonly views: number; readon
   return { views: view.of(observed).length, reloads: reloaded.of(observed).length };
 }
 
-/** Returns the last follower that each client started. */
+/** Returns the name of the last `ConfigFollower` that each client started. */
 function lastFollowers(views: readonly View[], clientOf: (position: number) => string): string[] {
   return [...new Map(views.map(({ follower: name }, at) => [clientOf(at), name])).values()];
 }

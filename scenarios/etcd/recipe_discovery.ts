@@ -18,9 +18,9 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 const ttlSeconds = 3;
 const service = bytes('services/shop');
 /**
- * The longest time from a TTL running out to its key being deleted everywhere, in a healthy cluster. The
- * leader scans every 500 ms and retries a lost revoke after 3 s. An election (2 s) may also reset every
- * lease.
+ * The longest time from a lease's TTL running out until its key is deleted on every member, in a healthy
+ * cluster. The leader scans for expired leases every 500 ms, and retries a lost revocation after 3 s. An
+ * election (2 s) may also restart every lease's TTL.
  */
 const slackMs = 8000;
 /** Watchers keep running for this long after the last fault. */
@@ -34,7 +34,7 @@ const discoveryParts = {
 
 interface Life {
   readonly instance: string;
-  /** When the last acknowledged renewal was sent. */
+  /** When the client sent the last lease renewal that etcd acknowledged. */
   readonly renewedNs: number;
 }
 
@@ -137,7 +137,8 @@ function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
   const registrations = registrationsOf(observed);
   const notes = listing.of(observed);
   const sightings = notes.map((note): Sighting => ({ watcher: nameOf(note), ns: note.ns, ...note.data }));
-  // If the watchers were stopped early, skip the check of the final state.
+  // The time by which all crashed instances must be unlisted. It is null, which skips that check, if the run
+  // ended before the watching clients had finished.
   const calmNs = observed.woundDown ? observed.healedNs + (ttlSeconds * 1000 + slackMs) * nsPerMs : null;
   return [
     checkOf(
@@ -162,8 +163,8 @@ export const recipeDiscovery: EtcdScenario = {
   machines: {
     etcd: etcd({
       members: 3,
-      // Pinned, because a watcher that catches up at one revision per second would list dead instances for
-      // too long.
+      // Fix this knob instead of letting the seed draw it. With a slow setting, a lagging watcher would list
+      // dead instances for longer than the check allows.
       watchSyncIntervalMs: 100,
     }),
   },

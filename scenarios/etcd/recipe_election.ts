@@ -44,8 +44,8 @@ const seen = new Topic<{ readonly token: number; readonly value: string; readonl
 );
 
 /**
- * The first client observes the election. The others campaign, proclaim, and then resign or pause until their
- * lease expires.
+ * The first client observes the election. The others campaign for leadership and, once elected, publish a
+ * value (proclaim). They then either resign or pause until their lease expires.
  */
 export function electionWorkload(parts: typeof electionParts = electionParts): Workload {
   return (client) => (client.number === 1 ? observe(client, parts) : candidate(client, parts));

@@ -16,7 +16,8 @@ const copy = bytes('copy/');
 const positionKey = bytes('position');
 const keyNames = ['a', 'b', 'c', 'd', 'e', 'f'];
 /**
- * The copy must equal the source `settleMs` after the last fault. The copiers keep running for `copyOnMs`.
+ * The mirrored keys must equal the source keys `settleMs` after the last fault. The clients that copy them
+ * keep running for `copyOnMs` after it.
  */
 const settleMs = 8000;
 const copyOnMs = 10_000;
@@ -86,13 +87,16 @@ function* copier(client: WorkloadClient, parts: typeof mirrorParts): Script {
       why = 'lost';
       break;
     }
-    // After losing to another copier, back off for a while.
+    // If another client has taken over the copying, back off for a while.
     if (why === 'lost') yield* client.sleep(random.below(2000));
     resumed.note(client, { why });
   }
 }
 
-/** Reads the copy and its position atomically, then reads the source at that position. */
+/**
+ * Repeatedly records the copy and the source for comparison. It atomically reads the copy and the source
+ * revision that it mirrors, and then reads the source at that revision.
+ */
 function* comparer(client: WorkloadClient): Script {
   const { etcd } = client;
   let overNs = Infinity;
@@ -123,7 +127,7 @@ function* comparer(client: WorkloadClient): Script {
     const revision = Number(text(at.value));
     view.note(client, { follower: 'copy', revision, content: copyContent });
     const then = yield* etcd.range({ ...prefixRange(source), revision });
-    // That revision may have been compacted.
+    // The read fails if that revision has been compacted. Skip this comparison then.
     if (then.status !== 'ok') continue;
     view.note(client, { follower: 'source', revision, content: contentOf(then.response.kvs, source.length) });
   }

@@ -12,7 +12,10 @@ import { nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/re
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 
-/** Adjacent prefixes: one tenant's key range ends where the other's begins. */
+/**
+ * The key prefixes of the two tenants. They are adjacent, so one tenant's key range ends exactly where the
+ * other's begins.
+ */
 const tenants = ['a', 'b'] as const;
 const keyNames = ['0', 'k', 'k1', 'l', '\u00ff'];
 const everything = { key: endOfKeys, range_end: endOfKeys } as const;
@@ -84,7 +87,8 @@ class Tenant {
 
   private *txn(key: ByteString, other: ByteString, value: ByteString): Script {
     const done = yield* this.etcd.txn({
-      // Always true. It exercises a compare over the whole namespace.
+      // This comparison is always true. Its purpose is to exercise a comparison over the tenant's whole key
+      // range.
       compare: [{ target: 'VERSION', result: 'LESS', ...everything, version: 1_000_000 }],
       success: [
         { kind: 'put', put: { key, value, prev_kv: true } },

@@ -29,8 +29,9 @@ const wrong = new Topic<{ readonly address: string; readonly owner: string }>('m
 const reloaded = new Topic<null>('metadata-read-again');
 
 /**
- * The first client moves machines between nodes, updating the mapping and the data in one txn. The others
- * serve each machine its own metadata.
+ * A workload modelled on a metadata service, in which each machine's address maps to one node of a data tree.
+ * The first client keeps reassigning addresses to nodes, and updates the mapping and the data in one txn. The
+ * other clients look up each address and check that the metadata belongs to it.
  */
 export function metadataWorkload(parts: typeof metadataParts = metadataParts): Workload {
   return (client) => (client.number === 1 ? administrator(client) : server(client, parts));
@@ -47,8 +48,9 @@ function* administrator(client: WorkloadClient): Script {
 }
 
 /**
- * Assigns each machine to a different random node. The node's data names the machine, and the machine's
- * mapping names the node. An unused node has no owner.
+ * Assigns each machine address to a different random node of the metadata tree, and returns the keys to
+ * write. The node's `owner` key names the address, and the address's mapping names the node. An unused node
+ * has no owner.
  */
 function drawAssignment({ random }: WorkloadClient): Map<ByteString, ByteString | null> {
   const places = random.shuffle(nodes);

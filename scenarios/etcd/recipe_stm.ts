@@ -31,8 +31,8 @@ const committed = new Topic<{
 const balance = new Topic<{ readonly revision: number; readonly amounts: readonly number[] }>('bank-balance');
 
 /**
- * Each client transfers money between accounts and occasionally reads all of them. Tests pass an isolation
- * level that is too weak.
+ * Each client transfers money between accounts and occasionally reads all of them. Tests can pass a weaker
+ * level in `isolations`, to verify that the check detects the resulting anomalies.
  */
 export function bankWorkload(isolations: readonly Isolation[] = serializable): Workload {
   return (client) => bankClient(client, isolations);
@@ -81,7 +81,7 @@ function* putMoney(txn: StmTransaction): Task<null> {
   return null;
 }
 
-/** Returns an empty list if the accounts do not exist yet. */
+/** Returns the balances of all accounts, or an empty list if the accounts do not exist yet. */
 function* readAll(txn: StmTransaction): Task<number[]> {
   const amounts: number[] = [];
   for (const account of accounts) {

@@ -12,11 +12,12 @@ function* removeMachine(nemesis: EtcdNemesis, machine: number): Script<boolean> 
   if (nemesis.random.chance(1, 2)) nemesis.crash(machine);
   yield* nemesis.untilLeader(5000, nemesis.isUp(machine) ? 0 : machine);
   const others = nemesis.others(machine);
-  // Earlier removals that timed out may have succeeded.
+  // This machine may be the only member left, because earlier removals that timed out may have succeeded.
   if (others.length === 0) return false;
   const via = nemesis.random.pick(others);
   if ((yield* nemesis.admin('removeMember', machine, via)) !== 'ok') return false;
-  // A member exits when it learns of its removal. One that is down or partitioned does not find out.
+  // A member exits when it learns of its removal, but one that is down or partitioned never finds out. So
+  // wait briefly, and then crash it anyway.
   yield* nemesis.untilDown(machine, nemesis.random.between(0, 3000));
   nemesis.crash(machine);
   return true;

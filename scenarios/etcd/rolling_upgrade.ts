@@ -5,8 +5,8 @@ const mixedLed = 'an upgraded member led a mixed-version cluster';
 const backAgain = 'every member was upgraded and then rolled back';
 
 /**
- * The other version differs only in how it handles a txn that fails partway, so this workload must not send
- * one.
+ * The injected bugs that simulate another version of etcd. That version differs only in how it handles a txn
+ * that fails partway, so the workload must not send such a txn.
  */
 const otherVersion = ['partial-txn'] as const;
 

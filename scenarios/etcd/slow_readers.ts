@@ -7,7 +7,10 @@ import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 const readers = 3;
 const notRead = 'a client stopped reading its stream for a while';
 const negativeRevision = 'a client requested a watch from a negative revision';
-/** Compaction starts at this time. Until then the whole history can be watched. */
+/**
+ * The virtual time at which the compacting client starts. Until then, watches can start from any past
+ * revision.
+ */
 const compactedFromMs = 6000;
 
 function* slowDown(nemesis: EtcdNemesis): Script {
@@ -40,7 +43,8 @@ export const slowReaders: EtcdScenario = {
     etcd: etcd({
       members: 3,
       membersMin: 2,
-      // A small response limit fragments responses, so an unread stream can stall in the middle of one.
+      // The small `watchResponseBytesMax` splits watch responses into fragments, so that a stream that is not
+      // being read can stall in the middle of a response.
       snapshotCount: 30,
       catchUpEntries: 3,
       watchResponseBytesMax: 200,

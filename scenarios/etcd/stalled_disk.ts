@@ -23,7 +23,8 @@ export const stalledDisk: EtcdScenario = {
       const bounced = nemesis.random.chance(1, 3);
       if (bounced) yield* nemesis.bounce(leader, nemesis.random.between(50, 500));
       yield* nemesis.sleepBetween(0, 2000);
-      // The process is running, but its startup is blocked on the disk.
+      // Detect that the restarted process is running but has not finished starting up, because it is blocked
+      // on the stalled disk.
       const waits = bounced && nemesis.isUp(leader) && nemesis.commitIndex(leader) === 0;
       nemesis.releaseDisk(leader);
       if (!(yield* nemesis.untilCaughtUp(leader))) continue;

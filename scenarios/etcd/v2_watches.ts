@@ -20,7 +20,10 @@ const mix: Weights<V2Choice> = {
   delete: 5,
 };
 
-/** `/d/_y` is a hidden node, which watchers of `/d` do not see. */
+/**
+ * The paths that clients write. In the v2 API a name that starts with `_` is hidden, so watchers of `/d` do
+ * not see changes to `/d/_y`.
+ */
 const keys = ['/a', '/b', '/d/x', '/d/_y', '/d/e/z'] as const;
 
 const writer = v2Traffic({ members, pauseMeanMs: 5, ttlPer100: 40, mix, keys });
@@ -62,7 +65,8 @@ export const v2Watches: EtcdScenario = {
       nemesis.heal();
     }
   },
-  // Allows for a request that times out and two long pauses of a slow reader.
+  // The time that clients get to finish after the load ends. It allows for one request that times out and two
+  // long pauses of a slow watcher.
   windDownMs: 30_000,
   check: (observed) => checkV2Watchers(observed),
   sometimes: [

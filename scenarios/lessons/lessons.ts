@@ -13,7 +13,10 @@ import { disarmAlarms, noSpace } from '../workloads/space.ts';
 
 // --- shared settings
 
-/** Messages take about 8 to 12 ms and are never reordered. */
+/**
+ * Network settings that make messages easy to follow in the viewer: they take about 8 to 12 ms and are never
+ * reordered.
+ */
 const visibleLinks: Partial<LinkParameters> = {
   delayMinNs: 8 * nsPerMs,
   delayMeanNs: 2 * nsPerMs,
@@ -49,7 +52,10 @@ export const emptyCluster: EtcdScenario = {
 
 // --- introductory lessons
 
-/** Builds an introductory scenario in which only `script` acts. Messages are slow, and pre-vote is off. */
+/**
+ * Builds a scenario for a beginner lesson. It has no workload, so `script` sends all requests and injects all
+ * faults. Messages are slow, and pre-vote is off.
+ */
 function introScenario(
   name: string,
   description: string,
@@ -122,7 +128,8 @@ const introLessons = [
     [3, 1],
     function* (nemesis, leader) {
       yield* putX(nemesis, 1, leader, 1, 1000);
-      // Isolate it too, or the queued messages would depose it the moment it resumes.
+      // Isolate the leader as well as pausing it. Otherwise the messages queued for it would make it step
+      // down the moment it resumes.
       nemesis.isolate(leader);
       nemesis.pause(leader);
       yield* nemesis.untilLeader(5000, leader);
@@ -393,13 +400,16 @@ const lessonLeaseExpiry: EtcdScenario = {
 
 // --- v2 watch
 
-/** More than the 1,000 events that the v2 API keeps for watchers. */
+/** The number of changes to write. It exceeds the 1,000 events that the v2 API keeps for watchers. */
 const changes = 1200;
 const changesPerTxn = 20;
-/** Long enough for all the changes to be written. */
+/** How long the watching client is partitioned. It is long enough for all the changes to be written. */
 const awayMs = 4500;
 
-/** Each txn is one revision with as many events as it has puts. */
+/**
+ * Writes all the changes, `changesPerTxn` puts at a time. Each txn creates one revision, with one watch event
+ * per put.
+ */
 function* write(client: WorkloadClient): Script {
   const { etcd } = client;
   for (let first = 0; first < changes;) {

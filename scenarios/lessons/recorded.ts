@@ -13,7 +13,7 @@ import type { Knobs } from '../../sim/trace/run_info.ts';
 
 interface Recording {
   readonly name: string;
-  /** The random scenario that was recorded. It supplies the workload and the checks. */
+  /** The name of the scenario whose faults were recorded. It supplies the workload and the checks. */
   readonly source: string;
   readonly knobs?: Knobs;
   readonly faults: readonly ScheduledFault[];

@@ -53,7 +53,7 @@ const foreverMs = 60_000;
 const lengthsMs = [...Array<number>(4).fill(shortMs), ...Array<number>(4).fill(longMs), foreverMs];
 /** The time between outages, long enough for the system to settle. */
 const calmMs = 25_000;
-/** The maximum jitter, so that outages do not align with any timer. */
+/** The maximum random delay before each outage, so that outages do not align with any timer. */
 const lateMsMax = 5000;
 const durationMs = lengthsMs.reduce((sum, lengthMs) => sum + calmMs + lateMsMax + lengthMs, 0);
 

@@ -68,7 +68,10 @@ const common = {
   description: 'The leader is partitioned with half of the clients. Later the next leader loses power.',
   sometimes: [],
 } as const;
-/** Long enough for every system to elect a leader and for its members to catch up. */
+/**
+ * How long clients wait before their final reads, so that every system can elect a leader and its members can
+ * catch up.
+ */
 const settledMs = 20_000;
 
 /** Counts what the clients of one run observed. */
@@ -254,7 +257,7 @@ export const failover: Comparison = {
   },
 };
 
-// --- the same partition with a single write, for the lessons
+// --- scenarios for the viewer's lessons: a similar partition, with a single write
 
 const small = { ...common, machines: { etcd: etcd() }, clients: 2, windDownMs: 0 } as const;
 /** By this time every system has a leader. */
@@ -312,7 +315,7 @@ const staleRead: ModelScenario = {
   },
 };
 
-// --- etcd under the faults of the other systems' lessons
+// --- etcd under the same faults as in the lessons about the other systems
 
 const heldRead: EtcdScenario = {
   ...small,
@@ -372,7 +375,7 @@ const deadMember: EtcdScenario = {
   clients: 1,
   durationMs: 15_000,
   *workload() {},
-  // The same crash as in recorded-swim-death, which the lesson shows alongside.
+  // This is the same crash as in the scenario recorded-swim-death, which the lesson shows next to this one.
   *nemesis(nemesis) {
     yield* nemesis.sleep(6773);
     nemesis.crash(1);

@@ -23,7 +23,10 @@ export interface ModelDefinition extends Partial<ModelScenario> {
   readonly agreement?: (nodes: readonly NodeState[]) => Finding;
 }
 
-/** The machines of a model. They are named like etcd's, so that lessons can show both side by side. */
+/**
+ * Defines the machines that run a model. They are named n1, n2, ... like etcd's members, so that the viewer's
+ * lessons can show both side by side.
+ */
 export function nodes(
   program: (machine: Machine) => Program,
   options: CallbackOptions = {},
@@ -31,7 +34,7 @@ export function nodes(
   return { nodes: callback(program, { namePrefix: 'n', ...options }) };
 }
 
-/** Fills in the defaults: 3 clients, 20 s and `serialFaults`. */
+/** Completes a model's scenario with the defaults: 3 clients, 20 s, and `serialFaults` as the nemesis. */
 export function modelScenario({ agreement, check, ...given }: ModelDefinition): ModelScenario {
   return {
     description: 'Machines crash, pause and are partitioned, disks and links are slow, and clocks drift.',
@@ -45,7 +48,8 @@ export function modelScenario({ agreement, check, ...given }: ModelDefinition): 
 }
 
 /**
- * One fault at a time, from those that the models handle. Unlike the default nemesis, it never fills a disk.
+ * The default nemesis of the models. It injects one fault at a time, and only kinds that the models can
+ * handle. For example, it never fills a disk, which the simulator's default nemesis does.
  */
 export function* serialFaults(nemesis: Nemesis): Script {
   const kinds = nemesis.random.shuffle(episodes).slice(0, nemesis.random.between(1, episodes.length));
@@ -55,7 +59,7 @@ export function* serialFaults(nemesis: Nemesis): Script {
   }
 }
 
-/** Picks the leader half of the time, and otherwise a random member. */
+/** Picks the target of a fault: the leader half of the time, and otherwise a random member. */
 function victim(nemesis: Nemesis): number {
   const leader = nemesis.leader();
   return leader !== 0 && nemesis.random.chance(1, 2) ? leader : nemesis.random.pick(nemesis.members);

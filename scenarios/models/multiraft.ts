@@ -1,6 +1,7 @@
 /**
  * Multi-raft, as in TiKV and CockroachDB. The key space is divided into ranges, each named by its first key.
- * A range is a Raft group (the unmodified core/raft) with replicas on three stores.
+ * A range is a Raft group (the unmodified core/raft) with replicas on three machines, which are called
+ * stores.
  *
  *                 n1       n2       n3       n4       n5
  *     "" .. "k"   leader   replica  replica
@@ -11,8 +12,9 @@
  * new group locally. Moving a replica takes two membership changes: the new store joins as a learner, and
  * replaces the old one through joint consensus once it has caught up.
  *
- * A store processes all its groups in rounds. Each round writes one log line, syncs once, and batches its
- * messages per store. Nothing is acknowledged or applied before that sync.
+ * A store works in rounds. In one round it collects the Ready of every range, appends all their updates to
+ * its log file as one line, and syncs once. Messages to the same store are sent as one batch. Nothing is
+ * acknowledged or applied before the sync.
  *
  * Invariants: every key is in exactly one range, and replicas that have applied the same entries are equal.
  */
@@ -51,7 +53,10 @@ const replicasPerRange = 3;
 /** A follower that lags by more entries than this gets a snapshot. */
 const keptEntries = 50;
 
-/** An instruction from the placement driver to a range's leader. */
+/**
+ * An instruction to a range's leader from the placement driver, the client that decides when ranges split and
+ * move.
+ */
 export type PlacementCommand =
   | { readonly op: 'split'; readonly key: string }
   | { readonly op: 'move'; readonly key: string; readonly from: number; readonly to: number };
@@ -68,7 +73,7 @@ export interface RangeReport {
 
 type Proposal = Command | Extract<PlacementCommand, { op: 'split' }>;
 
-/** What one round persists for one range, in JSON-compatible form. */
+/** The Raft state of one range that must be written to the log file, in JSON-compatible form. */
 interface RangeUpdate {
   readonly start: string;
   readonly snapshot: { readonly metadata: SnapshotMetadata; readonly data: ByteString } | null;
@@ -88,7 +93,9 @@ const decoded = (bytes: Uint8Array): unknown => JSON.parse(toText(fromBytes(byte
 
 /** A range's in-memory log and its applied state. */
 class RangeLog extends MemoryStorage {
-  /** Null while this store has received messages for the range, but no snapshot yet. */
+  /**
+   * The range's keys and values. Null if this store has received messages for the range, but no snapshot yet.
+   */
   range: Range | null = null;
   applied = 0;
   confState: ConfState = emptyConfState;
@@ -132,7 +139,7 @@ export class Store implements Program {
   readonly replicas = new Map<string, Replica>();
   private readonly machine: Machine;
   private readonly entryMs: number;
-  /** Ranges created since the last round. */
+  /** The initial state of new ranges that have not been written to the log file yet. */
   private unsaved: RangeUpdate[] = [];
   private isInRound = true;
 
@@ -172,8 +179,9 @@ export class Store implements Program {
   }
 
   /**
-   * Creates a local replica of a new group, whose voters all start from a snapshot at index 1. Returns null
-   * if this store is not a voter, or already has a replica, whose votes and entries must be kept.
+   * Creates this store's replica of a new range. All voters start from the same snapshot at index 1. Returns
+   * null if this store is not a voter. Also returns null if it already has a replica, because replacing that
+   * would lose its vote and entries.
    */
   private createReplica(range: Range, voters: readonly NodeId[]): Replica | null {
     const { start } = range;
@@ -195,8 +203,8 @@ export class Store implements Program {
   }
 
   /**
-   * Reports the store's status to the viewer. It shows one role per machine, so use the role in the first
-   * range, which issues timestamps.
+   * Reports the store's status to the viewer. The viewer shows only one role per machine, so this reports the
+   * store's role in the first range, which issues the timestamps.
    */
   private show(): void {
     const { role = 'follower', term: epoch = 0, leader = 0 } = this.replicas.get('')?.node ?? {};
@@ -233,8 +241,8 @@ export class Store implements Program {
   }
 
   /**
-   * A lagging replica may still claim keys that were split off, so prefer the matching range with the highest
-   * start key.
+   * Returns this store's replica of the range that contains `key`, or null. A lagging replica may still claim
+   * keys that were split off, so the matching range with the highest start key wins.
    */
   private replicaOf(key: string): Replica | null {
     let found: Replica | null = null;
@@ -245,7 +253,7 @@ export class Store implements Program {
     return found;
   }
 
-  // --- rounds
+  // --- rounds: handling the Readys of all ranges in one batch
 
   private round(): void {
     if (this.isInRound) return;
@@ -277,7 +285,10 @@ export class Store implements Program {
     else this.save(changed, finish);
   }
 
-  /** After a failed sync the disk's contents are unknown, so no further round starts. */
+  /**
+   * Appends the updates to the log file as one line, syncs it, and calls `then`. After a failed sync the
+   * disk's contents are unknown, so `then` is never called and the store stops making progress.
+   */
   private save(changed: readonly RangeUpdate[], then: () => void): void {
     const { disk, after } = this.machine;
     const workMs = changed.reduce((sum, { entries }) => sum + entries.length * this.entryMs, 0);
@@ -366,7 +377,7 @@ function reportOf({ start, log, node }: Replica): RangeReport {
   };
 }
 
-/** Returns null if the Ready has nothing to persist. */
+/** Returns the parts of a Ready that must be persisted, or null if there are none. */
 function savedOf(start: string, { snapshot, hardState, entries }: Ready): RangeUpdate | null {
   if (snapshot === null && hardState === null && entries.length === 0) return null;
   return {
@@ -378,8 +389,9 @@ function savedOf(start: string, { snapshot, hardState, entries }: Ready): RangeU
 }
 
 /**
- * Parses one log line. A line torn by a power loss is an unfinished round that nothing depends on, so it is
- * skipped.
+ * Parses one line of the store's log file into the range updates that were saved together. Returns nothing
+ * for a line torn by a power loss. Skipping it is safe, because its sync never finished, so the store never
+ * acknowledged its contents.
  */
 function roundIn(line: string): readonly RangeUpdate[] {
   try {

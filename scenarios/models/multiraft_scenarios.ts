@@ -50,8 +50,9 @@ function* placeRanges(client: Client, keysMax: number, movesRandomly: boolean): 
 }
 
 /**
- * Plans a move from the range's most loaded store to the least loaded store outside it. `held` lists a store
- * once per replica, and is updated for this move.
+ * Plans to move one of the range's replicas from the most loaded store that has one to the least loaded store
+ * that has none. Returns null if no move is needed. `held` lists each store once per replica that it holds,
+ * and is updated for this move.
  */
 function moveOf(
   { members, random }: Client,
@@ -136,7 +137,10 @@ function checkTransactionsFinish({ woundDown, healedNs, clients }: WorkloadRecor
   };
 }
 
-/** Crashes coordinators, or pauses them for longer than other clients wait for their locks. */
+/**
+ * Crashes the clients that coordinate transactions, or pauses them for longer than other clients wait for
+ * their locks.
+ */
 function* failingCoordinators(nemesis: Nemesis): Script {
   while (nemesis.clientCount > 1) {
     yield* nemesis.sleepBetween(100, 600);
@@ -243,7 +247,8 @@ function checkBank({ notes }: WorkloadRecord): readonly PropertyReport[] {
 // --- lists
 
 /**
- * Reads three lists and appends to some of them. It appends its start timestamp, so every value is unique.
+ * Returns a transaction that reads three lists and appends to some of them. It appends its start timestamp,
+ * so every value is unique.
  */
 function lists(isolation: Isolation) {
   return function* (client: Client, router: Router): Script {
@@ -263,8 +268,8 @@ function lists(isolation: Isolation) {
 }
 
 /**
- * Rebuilds the transaction history. A transaction whose client crashed during the commit has an unknown
- * outcome.
+ * Rebuilds the transaction history from the clients' notes. A transaction whose client crashed during the
+ * commit has an unknown outcome.
  */
 function transactionsIn({ notes }: WorkloadRecord): Recorded[] {
   const found = new Map<number, Recorded>();
@@ -287,7 +292,8 @@ function transactionsIn({ notes }: WorkloadRecord): Recorded[] {
 }
 
 /**
- * Checks the history against `level`. An anomaly that only a stronger level forbids is reported, but passes.
+ * Checks the history against the isolation level `level`. An anomaly that only a stronger level forbids is
+ * reported, but does not fail the run.
  */
 function checkLists(level: string) {
   return (observed: WorkloadRecord): readonly PropertyReport[] => {
@@ -369,7 +375,7 @@ export const multiraftScenarios: readonly ModelScenario[] = [
 /** Limits a store to 200 entries per second, so that a few dozen clients saturate it. */
 const entryMs = 5;
 const keysPerClient = 2;
-/** By this time the ranges have been split and balanced. */
+/** When the measurement starts. By this time the ranges have been split and balanced. */
 const placedMs = 15_000;
 const measuredMs = 3000;
 

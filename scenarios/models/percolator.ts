@@ -2,28 +2,32 @@
  * Cross-range transactions as in TiKV, based on Percolator (Peng and Dabek 2010). This file has both the
  * per-key state in a range and the client side.
  *
- * The client is the coordinator. It reads at one timestamp, locks each key with its new value, and then
- * commits the first key, the primary. That single log entry decides the transaction. A client that finds a
- * lock on another key checks the primary.
+ * The client is the coordinator. It reads at its start timestamp, which also identifies the transaction. It
+ * then locks each key with its new value (prewrite), and commits the first key, the primary. That single log
+ * entry decides the transaction. A client that finds a lock on another key looks up the outcome at the
+ * primary. Here transaction 7 writes a = 90 and b = 110, and commits at timestamp 9:
  *
  *                    a (primary)                  b
  *     prewrite       lock of 7: 90                lock of 7: 110, see a
  *     commit at 9    record of 7: 90 from 9 on    lock of 7: 110, see a      <- the client crashes
  *     a reader of b  finds the record             record of 7: 110 from 9 on
  *
- * If the client had crashed one line earlier, the reader would have waited and then written "record of 7:
- * rolled back" at a. The first record is final, so a rolled-back transaction can never commit. Every command
- * is safe to repeat, so clients retry until they get a response.
+ * If the client had crashed before committing a, the reader would have waited and then written "record of 7:
+ * rolled back" at a. A transaction's first record at a key is final, so a rolled-back transaction can never
+ * commit. Every command is safe to repeat, so clients retry until they get a response.
  */
 import { compareStrings } from '../../core/base/bytes.ts';
 import type { Client } from '../../sim/run/clients.ts';
 import type { Script } from '../../sim/world/script.ts';
 
-// --- in a range
+// --- the state of a range
 
 export type Value = number | readonly number[];
 
-/** A lock without a value marks a key that was only read and must not change before the commit. */
+/**
+ * A transaction's lock on a key, with the value to write. A lock without a value marks a key that was only
+ * read and must not change before the commit.
+ */
 interface Lock {
   readonly startTs: number;
   readonly primary: string;
@@ -73,8 +77,8 @@ interface Result {
 }
 
 /**
- * The key's range and its leader, as far as the store knows. Without `result`, the command was not executed:
- * retry at `leader`.
+ * A store's reply to a command. It names the key's range and that range's leader, as far as the store knows.
+ * Without `result`, the command was not executed and should be retried at `leader`.
  */
 export interface Reply {
   readonly start: string;
@@ -114,7 +118,8 @@ export function applyCommand(range: Range, command: Command): Result {
 }
 
 function read({ lock, records }: Cell, ts: number): Result {
-  // A transaction that started earlier may already have a commit timestamp below `ts`.
+  // The read must wait for a lock of an earlier transaction, which may already have a commit timestamp below
+  // `ts`.
   if (lock !== null && lock.startTs < ts) return { lock };
   return { value: records.findLast(({ commitTs, value }) => commitTs <= ts && value !== undefined)?.value };
 }
@@ -127,8 +132,8 @@ function prewrite(cell: Cell, { startTs, primary, value }: Lock): Result {
 }
 
 /**
- * Commits or rolls back one key. Without its lock the transaction can only roll back, and the record blocks a
- * prewrite that is still in flight.
+ * Commits or rolls back a transaction at one key. If the transaction does not hold the key's lock, it is
+ * rolled back. The rollback record then rejects a prewrite that is still in flight.
  */
 function endAt(cell: Cell, { startTs, commitTs }: TransactionRecord): Result {
   const own = cell.lock?.startTs === startTs ? cell.lock : null;
@@ -138,7 +143,7 @@ function endAt(cell: Cell, { startTs, commitTs }: TransactionRecord): Result {
   return { ts };
 }
 
-// --- in a client
+// --- the client side
 
 const requestTimeoutMs = 700;
 const pauseMs = 30;
@@ -210,7 +215,7 @@ export class Transaction {
     this.writes.set(key, value);
   }
 
-  /** Returns false if the transaction was rolled back. */
+  /** Runs the two-phase commit. Returns false if the transaction was rolled back. */
   *commit(isolation: Isolation): Script<boolean> {
     const { router, startTs, reads, writes } = this;
     if (writes.size === 0) return true;
@@ -253,8 +258,8 @@ export class Transaction {
   }
 
   /**
-   * Returns the commit timestamp of another client's transaction. After a timeout, rolls it back unless it
-   * commits first.
+   * Waits for the outcome of the transaction that holds a lock, and returns its commit timestamp or
+   * `rolledBack`. If it stays undecided for too long, this client tries to roll it back.
    */
   private *resolveTransaction({ primary: key, startTs }: Lock): Script<number> {
     const { client, router } = this;

@@ -75,7 +75,10 @@ class Stream {
     this.backlog = (this.backlog + text).slice(-this.backlogChars);
   }
 
-  /** Starts a new id, because from here on the stream may diverge from other copies of the old one. */
+  /**
+   * Gives the stream a new id after a failover, because from here on it may diverge from other copies of the
+   * old stream.
+   */
   rename(id: string): void {
     this.older = { id: this.id, end: this.end };
     this.id = id;
@@ -91,9 +94,12 @@ class Stream {
 }
 
 type ServerMessage =
-  /** Sent when a replica starts following or detects a gap. */
+  /** Asks the primary for a resync. Sent when a replica starts following or detects a gap. */
   | { readonly type: 'psync'; readonly id: string; readonly offset: number }
-  /** Also sent empty every second, so that replicas detect a gap at the end. */
+  /**
+   * The next part of the stream. It is also sent with empty text every second, so that a replica notices if
+   * it missed the last part.
+   */
   | { readonly type: 'stream'; readonly id: string; readonly from: number; readonly text: string }
   /** The response to `psync` for a partial resync. The stream `was` now has the id `id`. */
   | {
@@ -114,7 +120,7 @@ type ServerMessage =
   /** A sentinel's command to follow `primary`. 0 means become the primary. */
   | { readonly type: 'replicaof'; readonly primary: number; readonly epoch: number };
 
-/** The primary's view of a replica. */
+/** What the primary knows about a replica. */
 interface Replica {
   offset: number;
   lastAckMs: number;
@@ -156,8 +162,8 @@ export class Server {
     this.settings = settings;
     const first = { primary: machine.number === 1 ? 0 : 1, epoch: 0 };
     ({ primary: this.primary, epoch: this.epoch } = loadSettings(machine.disk, 'redis.conf', first));
-    // The file does not record the stream id. A restarted server starts a new stream, so as a replica it
-    // needs a full resync.
+    // The append-only file does not record the stream id. A restarted server therefore starts a new stream,
+    // and needs a full resync if it is a replica.
     this.stream = new Stream(this.newId(), 0, settings.backlogChars);
     this.load();
     this.show();
@@ -282,7 +288,7 @@ export class Server {
     else machine.send(to, { type: 'continue', was, id: stream.id, from: offset, text });
   }
 
-  /** Sends `text`, which must be the end of the stream. */
+  /** Sends a replica `text`, which must be the latest part of the stream. */
   private feed(replica: number, text: string): void {
     const { id, end } = this.stream;
     this.machine.send(replica, { type: 'stream', id, from: end - text.length, text });
@@ -352,13 +358,16 @@ export class Server {
     this.machine.disk.sync(file, (error) => {
       this.diskWorks = error === null;
       if (error !== null) this.isSynced = false;
-      // The file was replaced during the sync.
+      // The file was replaced during the sync, so sync the new one too.
       else if (file !== this.file) this.sync(then);
       else then();
     });
   }
 
-  /** After a full resync, writes a new file and renames it over the old one once it is synced. */
+  /**
+   * Replaces the append-only file after a full resync: writes a new file, syncs it, and renames it over the
+   * old one.
+   */
   private rewriteFile(): void {
     const { disk } = this.machine;
     const copy = ++this.copies;

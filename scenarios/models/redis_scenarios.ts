@@ -29,7 +29,10 @@ export const fastFailover: Partial<RedisSettings> = { downAfterMs: 3000, failove
 
 // --- clients
 
-/** Longer than a failover plus the time until the old primary is demoted. */
+/**
+ * How long clients wait before their final read: longer than a failover plus the time until the old primary
+ * is demoted.
+ */
 const settledMs = 20_000;
 
 interface WriterOptions {
@@ -40,8 +43,8 @@ interface WriterOptions {
 }
 
 /**
- * Gets the primary from a sentinel. As with common client libraries, callers keep using it until a request
- * fails.
+ * Asks the sentinels which server is the primary. As with common client libraries, callers keep using that
+ * server until a request fails.
  */
 export function* findPrimary(client: Client): Script<number> {
   for (;;) {
@@ -51,7 +54,7 @@ export function* findPrimary(client: Client): Script<number> {
   }
 }
 
-/** Returns null if the request is rejected or times out. */
+/** Sends a command and returns the response, or null if the request is rejected or times out. */
 function* sendCommand(client: Client, member: number, command: Command, checked = false): Script<unknown> {
   const response = yield* client.request(member, command, { timeoutMs: 500, inHistory: checked });
   return response.status === 'ok' ? response.response : null;
@@ -296,8 +299,9 @@ const failover: ModelDefinition = {
 const minReplicasMaxLagMs = 2000;
 
 /**
- * Returns the lost writes acknowledged more than the maximum lag, plus 200 ms, after the first lost write. A
- * gap of over 1 s starts a new window.
+ * Returns the lost writes that min-replicas-to-write should have prevented. A partitioned primary must stop
+ * acknowledging writes after the maximum lag (plus 200 ms of slack), counted from the first lost write. A gap
+ * of over 1 s between lost writes restarts the count.
  */
 function afterLag(lost: readonly Write[]): readonly Write[] {
   let firstMs = 0;
@@ -450,7 +454,7 @@ function* disputedElections(nemesis: Nemesis): Script {
     nemesis.crash(primary, 'drop');
     yield* nemesis.sleepBetween(3000, 4500);
     for (let i = 0; i < 5; i++) {
-      // Two forgotten votes are enough for a second majority.
+      // Crash two voters, because if both forgot their votes, a second candidate could win a majority.
       const voters = nemesis.some(2, nemesis.others(primary));
       for (const voter of voters) nemesis.crash(voter, 'drop');
       yield* nemesis.sleepBetween(1, 20);

@@ -86,8 +86,8 @@ interface Failover {
 /** How long a response from a server or a sentinel stays valid. */
 const freshMs = 5000;
 /**
- * Wait four hello intervals before correcting a server's role, because a newer configuration may be in
- * flight.
+ * How long a server may have the wrong role before the sentinel corrects it. This is four hello intervals,
+ * because a newer configuration may still be on its way to this sentinel.
  */
 const wrongRoleMs = 8000;
 
@@ -226,7 +226,10 @@ export class Sentinel {
 
   // --- failover
 
-  /** Runs at random intervals, so that two sentinels rarely request votes at the same time. */
+  /**
+   * Starts a failover if one is needed, or advances the current one. Runs at random intervals, so that two
+   * sentinels rarely request votes at the same time.
+   */
   private decide(): void {
     const { machine } = this;
     if (this.failover !== null) this.advanceFailover(this.failover);

@@ -44,7 +44,10 @@ const suspicionMaxFactor = 6;
 const confirmationsMax = 2;
 /** The upper bound of `healthMultiplier`. */
 const healthMultiplierMax = 8;
-/** The fraction of the probe timeout after which a helper sends a negative ack. */
+/**
+ * A helper is a machine that pings a target on behalf of another. It sends a negative ack after this fraction
+ * of the probe timeout.
+ */
 const helperShare = 0.8;
 /** The number of claims that fit in one packet. */
 const claimsPerPacketMax = 30;
@@ -100,7 +103,7 @@ export class Gossiper implements Program {
   private readonly news = new Map<number, { readonly claim: Claim; sent: number }>();
   private readonly probes = new Map<number, Probe>();
   private lastProbe = 0;
-  /** The machines not yet probed in this round. */
+  /** The machines not yet probed in the current pass through the shuffled member list. */
   private round: number[] = [];
   /**
    * Lifeguard's local health multiplier, 1 when healthy. A machine that misses acks may itself be slow, so it
@@ -198,8 +201,8 @@ export class Gossiper implements Program {
   }
 
   /**
-   * Overrides a claim that this machine is suspect or dead, or one from before its restart, with a higher
-   * incarnation.
+   * Announces that this machine is alive, with a higher incarnation. This overrides a claim that it is
+   * suspect or dead, or a claim from before its restart.
    */
   private refute({ about, state, incarnation }: Claim): void {
     if (state === 'suspect') this.adjustHealth(1);
@@ -252,7 +255,10 @@ export class Gossiper implements Program {
     });
   }
 
-  /** Targets are shuffled instead of drawn independently, so every machine is probed within two rounds. */
+  /**
+   * Returns the next machine to probe. Walking through a shuffled list, instead of drawing each target at
+   * random, guarantees that every machine is probed within two passes.
+   */
   private nextOfRound(): number | undefined {
     const isThere = ({ claim }: Peer): boolean => claim.state !== 'dead';
     if (this.round.length === 0) this.round = this.machine.random.shuffle(this.others(isThere));
@@ -266,7 +272,7 @@ export class Gossiper implements Program {
     const probe: Probe = { number, isAcked: false, nacks: 0, ...(requester && { requester }) };
     this.probes.set(number, probe);
     const claim = this.known.get(target)?.claim;
-    // Put the suspicion first, so that the target can refute it.
+    // If the target is suspected, tell it so in the ping, so that it can refute the suspicion.
     const first = claim?.state === 'suspect' ? [claim] : [];
     this.send(target, { type: 'ping', probe: number, news: [...first, ...this.takeNews()] });
     return probe;
@@ -282,9 +288,9 @@ export class Gossiper implements Program {
 
   private probeIndirectly({ number }: Probe, target: number): number {
     const able = this.others(({ claim }) => claim.state === 'alive' && claim.about !== target);
-    const helperCount = this.machine.random.shuffle(able).slice(0, helpers);
-    for (const helper of helperCount) this.send(helper, { type: 'ask for ping', probe: number, target });
-    return helperCount.length;
+    const chosen = this.machine.random.shuffle(able).slice(0, helpers);
+    for (const helper of chosen) this.send(helper, { type: 'ask for ping', probe: number, target });
+    return chosen.length;
   }
 
   private help(requester: { readonly number: number; readonly probe: number }, target: number): void {
@@ -314,7 +320,10 @@ export class Gossiper implements Program {
 
   // --- gossiping
 
-  /** Returns the least-sent claims, and drops those that have reached the retransmit limit. */
+  /**
+   * Returns the claims for the next packet, preferring those sent least often. A claim that reaches the
+   * retransmit limit is not sent again.
+   */
   private takeNews(): Claim[] {
     const sendsMax = retransmitFactor * String(this.known.size).length;
     const taken = [...this.news.values()].sort((a, b) => a.sent - b.sent).slice(0, claimsPerPacketMax);
@@ -351,8 +360,8 @@ export class Gossiper implements Program {
   }
 
   /**
-   * Merges another machine's full state. Its dead machines may have returned, so they are only suspected here
-   * and can refute.
+   * Merges another machine's full state. A machine that the sender considers dead may have returned, so it is
+   * only marked as suspect here, which gives it a chance to refute.
    */
   private merge(all: readonly Claim[]): void {
     this.receiveClaims(all.map((claim) => (claim.state === 'dead' ? { ...claim, state: 'suspect' } : claim)));
@@ -382,10 +391,15 @@ export function suspicionMs(machines: number, confirmations: number): number {
   return shortestMs * (suspicionMaxFactor - (suspicionMaxFactor - 1) * (confirmed[confirmations] ?? 1));
 }
 
-/** log(confirmations + 1) / log(confirmationsMax + 1) */
+/**
+ * How far the suspicion timeout has shrunk towards its minimum, by number of confirmations: log(confirmations
+ * + 1) / log(confirmationsMax + 1).
+ */
 const confirmed = [0, 0.631, 1];
 
-/** Computed by repeated squaring, because Math.log10 differs between JavaScript engines. */
+/**
+ * Computes the base-10 logarithm by repeated squaring, because Math.log10 differs between JavaScript engines.
+ */
 function log10(of: number): number {
   let rest = of;
   let log = 0;

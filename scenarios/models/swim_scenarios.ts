@@ -15,7 +15,10 @@ import { modelScenario, nodes, type ModelScenario } from './model_scenario.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { Gossiper, suspicionMs, type MembershipView } from './swim.ts';
 
-/** A machine's view, valid until the next record for that machine. `view` is null if the machine is down. */
+/**
+ * A machine's membership view, valid until the next record for that machine. `view` is null if the machine is
+ * down.
+ */
 export interface ViewRecord {
   readonly member: number;
   readonly view: MembershipView | null;
@@ -104,8 +107,8 @@ export function computeDetectionStats({
 }
 
 /**
- * The deadline for every running machine to detect a failure. Two probe rounds are the worst case, and a few
- * seconds are typical.
+ * Returns the time within which every running machine must detect a failure. The worst case is two passes
+ * through the probe list, and a few seconds are typical.
  */
 function learnMsMax(machines: number): number {
   return 10_000 + suspicionMs(machines, 1);

@@ -72,14 +72,17 @@ type LinkMessage<Change> =
   | { readonly type: 'ack' | 'missing'; readonly last: number; readonly news: readonly number[] }
   | { readonly type: 'commit'; readonly committed: number }
   | { readonly type: 'request'; readonly request: string; readonly change: Change }
-  /** For `sync`: `whereTo` requests the leader's last zxid, and `upTo` returns it. */
+  /**
+   * These implement ZooKeeper's `sync` request: `whereTo` asks for the leader's last zxid, and `upTo` returns
+   * it.
+   */
   | { readonly type: 'whereTo' | 'upTo'; readonly request: string; readonly last: number };
 
 type Message<Change> =
   | ({ readonly type: 'vote'; readonly phase: Phase; readonly round: number } & Vote)
   | (LinkMessage<Change> & { readonly link: number; readonly epoch: number });
 
-/** The leader's view of a follower. */
+/** What the leader knows about a follower. */
 interface Follower {
   readonly link: number;
   lastContactMs: number;
@@ -108,7 +111,10 @@ export class Zab<Change> {
   phase: Phase = 'electing';
   /** True if the member may serve reads: it is synchronised with a leader and still in contact with it. */
   isServing = false;
-  /** `accepted` is the highest epoch promised. `current` is the epoch of the history in the log. */
+  /**
+   * `accepted` is the highest epoch that this member has promised. `current` is the epoch of the last leader
+   * that it synchronised its log with.
+   */
   private accepted = 0;
   private current = 0;
   readonly log: Transaction<Change>[] = [];
@@ -131,8 +137,8 @@ export class Zab<Change> {
   /** The current leader's epoch, or 0 until it is known. */
   private epoch = 0;
   /**
-   * True if this member first promised the epoch to the current leader. Only such a promise counts towards
-   * the quorum.
+   * True if this member's promise to the current leader was its first for that epoch. Only such a promise
+   * counts towards the leader's majority.
    */
   private hasPromised = false;
   private isSynchronising = false;
@@ -367,7 +373,7 @@ export class Zab<Change> {
     const count = this.countUpTo(after);
     const known = this.log[count - 1]?.zxid ?? 0;
     if (known !== after) {
-      // This log lacks `after`, so request a sync from the preceding zxid.
+      // This log does not contain `after`, so ask the leader to synchronise from the last zxid before it.
       this.sendPromise(known);
       return;
     }
@@ -399,7 +405,7 @@ export class Zab<Change> {
     });
   }
 
-  /** Applies the committed transactions that this member has. */
+  /** Applies the transactions up to `committed`, as far as this member's log has them. */
   private commit(committed: number): void {
     const count = this.countUpTo(committed);
     while (this.appliedCount < count) this.user.apply(this.log[this.appliedCount++] as Transaction<Change>);

@@ -62,8 +62,8 @@ export type Request = (Change | Query) & {
 };
 
 /**
- * Depending on the request, `value` is a path, version, session id, `NodeData` or list of children. It is
- * null if the node does not exist.
+ * A server's reply. Depending on the request, `value` is a path, version, session id, `NodeData` or list of
+ * children. It is null if the node does not exist.
  */
 export interface Reply {
   readonly zxid: number;
@@ -162,7 +162,7 @@ export class Tree {
 type Respond = (response: unknown) => void;
 
 export class Server implements Program {
-  /** A running hash of the history, with one element per applied change. */
+  /** For each applied change, a hash of all changes up to it. The checks use it to compare members. */
   readonly history: number[] = [];
   private readonly machine: Machine;
   private readonly zab: Zab<Ordered>;
@@ -177,8 +177,8 @@ export class Server implements Program {
   private readonly waiting = new Map<number, () => void>();
 
   /**
-   * `news` holds the sessions active here since the last acknowledgement. On the leader, `lastSeenMs` holds
-   * each session's last activity.
+   * `news` holds the sessions that were active on this follower since its last acknowledgement to the leader.
+   * On the leader, `lastSeenMs` holds the time of each session's last activity.
    */
   private readonly news = new Set<number>();
   private readonly lastSeenMs = new Map<number, number>();
@@ -302,7 +302,7 @@ export class Server implements Program {
   }
 }
 
-/** FNV-1a. */
+/** Extends an FNV-1a hash with `text`. */
 function extendHash(hash: number, text: string): number {
   let next = hash;
   for (let i = 0; i < text.length; i++) next = Math.imul(next ^ text.charCodeAt(i), 16777619);

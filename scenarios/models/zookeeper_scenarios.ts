@@ -73,7 +73,7 @@ export class Connection {
     return reply;
   }
 
-  /** Returns null if the node does not exist, and undefined if the request failed. */
+  /** Reads a node. Returns null if it does not exist, and undefined if the request failed. */
   *read(path: string, watch = false): Script<NodeData | null | undefined> {
     const reply = yield* this.request({ op: 'get', path, watch });
     if (reply === null) return undefined;
@@ -215,7 +215,9 @@ function readers(isSynced: boolean) {
   };
 }
 
-/** A read is stale if a later write was acknowledged before the read started. */
+/**
+ * Reports stale reads. A read is stale if it misses a write that was acknowledged before the read started.
+ */
 function staleReads({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const newest = new Map<string, Written>();
   const started = new Map<number, { readonly before: Written | undefined; readonly ns: number }>();
@@ -278,8 +280,8 @@ function allowedAnomaly(
 }
 
 /**
- * Adds the goal that `check` reports an allowed anomaly in some runs, since showing it is the scenario's
- * purpose.
+ * Returns `check` together with a goal that some run must reach: that `check` reports an allowed anomaly.
+ * Showing that anomaly is the scenario's purpose.
  */
 function expectAnomaly(
   goal: string,
@@ -343,8 +345,8 @@ function missedChanges({ notes }: WorkloadRecord): readonly PropertyReport[] {
 // --- locks
 
 /**
- * The lock recipe: the lowest sequence number holds the lock. A waiter watches its predecessor or, if
- * `isNaive`, the parent.
+ * Returns a workload that follows ZooKeeper's lock recipe: each client creates a sequential node, and the
+ * lowest number holds the lock. A waiter watches its predecessor's node or, if `isNaive`, the parent node.
  */
 function locking(isNaive: boolean) {
   return function* (client: Client): Script {

@@ -55,17 +55,24 @@ const everything: Mix = {
 };
 
 /**
- * Specialized mixes (Groce et al. 2012, Swarm Testing). A client that does everything accumulates little of
- * anything. Only one with dozens of watches or leases makes a member's interval tree and expiry heap deep.
+ * Request mixes that concentrate on one feature (Groce et al. 2012, Swarm Testing). A client that uses every
+ * request kind never holds many watches or leases at once. It takes dozens of them to exercise a member's
+ * interval tree of watches and its heap of lease expiry times.
  */
 const manyWatches: Mix = { watch: 3, put: 1 };
 const manyLeases: Mix = { lease_grant: 5, lease_revoke: 2, put: 1 };
-/** Read-only txns bypass the log, and a random txn is almost never read-only. */
+/**
+ * A mix whose txns are made read-only. Read-only txns take a separate code path that bypasses the Raft log,
+ * and a random txn is almost never read-only.
+ */
 const manyReads: Mix = { txn: 3, put: 1 };
 const mixes = [manyWatches, manyLeases, manyReads, ...Array.from({ length: 7 }, () => everything)];
 const manyMax = 24;
 
-/** Grants are drawn more often than revocations, so that permissions accumulate. */
+/**
+ * The requests that create users and roles or grant permissions. `authKinds` lists them several times, so
+ * that they are drawn more often than revocations and permissions accumulate.
+ */
 const grantKinds: readonly RequestKind[] = [
   'user_add',
   'role_add',
@@ -84,7 +91,7 @@ export const authKinds: readonly RequestKind[] = [
 ];
 
 const ttlSecondsMax = 5;
-/** A client's lease ids start at its number times this. */
+/** The size of each client's range of lease ids. Client n uses the ids from n * `leasesPerClient` on. */
 const leasesPerClient = 1000;
 
 /**
@@ -129,7 +136,8 @@ class AnyCalls extends Traffic {
 
   private *sendRequest(kind: RequestKind): Script {
     const { etcd } = this;
-    // Keep only the last two values, so that some writes differ only in their revisions.
+    // Draw values from only the two most recent ones, so that some writes repeat a value and differ only in
+    // their revisions.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
     const drawn = this.withLease(anyClientRequest(this.random, { kinds: [kind], ...this.options() }));
@@ -159,7 +167,8 @@ class AnyCalls extends Traffic {
   }
 
   /**
-   * Adjusts lease requests so that most grants create a new, short lease and most renewals name the last one.
+   * Adjusts a random lease request to make it meaningful: most grants create a new, short lease, and most
+   * renewals refer to the lease granted last.
    */
   private withLease(request: ClientRequest): ClientRequest {
     const { random, client } = this;
@@ -176,7 +185,10 @@ class AnyCalls extends Traffic {
     return { kind: 'lease_grant', lease_grant: { TTL, ID } };
   }
 
-  /** Sleeps until around the lease's expiry, so that the renewal races with the revoke. */
+  /**
+   * Sleeps until about the time when the last granted lease expires, so that the next renewal races with the
+   * leader's revocation of the lease.
+   */
   private *untilLate(): Script {
     const { lease, random, client } = this;
     if (lease === null) return;

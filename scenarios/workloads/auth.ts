@@ -23,7 +23,10 @@ import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
-/** These keys sort before every key on which `randomAuthChanges` grants permissions. */
+/**
+ * The keys whose permissions root grants and revokes, and whose accesses are checked. They sort before all
+ * keys on which `randomAuthChanges` grants permissions, so those grants never cover them.
+ */
 const guardedKeys = ['Left', 'Right'] as const;
 export const userPassword = bytes('secret');
 const userOf = (client: number): string => `user${client}`;
@@ -39,8 +42,8 @@ interface AuthChurnOptions {
 }
 
 /**
- * The client that keeps signing in as different users: ones that root creates and deletes, or `regular`,
- * whose password root keeps changing.
+ * The number of the client that keeps signing in as different users. Those are users that root creates and
+ * deletes, and the user `regular`, whose password root keeps changing.
  */
 const guest = 5;
 const regular = bytes('regular');
@@ -52,11 +55,17 @@ const regularsRights = [
   { permType: 'READ', key: bytes('c'), range_end: bytes('e') },
 ] as const;
 
-/** A lease that outlasts the run, attached to a key that no role may access. */
+/**
+ * The id of a lease that root holds for the whole run. The key `rootsKey` is attached to it, and no other
+ * role may access that key.
+ */
 const rootsLease = 777n;
 const rootsKey = bytes('Own');
 
-/** Requests that only root may make. All are harmless once auth is disabled. */
+/**
+ * Requests that only root may make, and that users try anyway. They do no harm if they succeed after auth has
+ * been disabled.
+ */
 const rootOnlyRequests: readonly ClientRequest[] = [
   { kind: 'lease_revoke', lease_revoke: { ID: rootsLease } },
   { kind: 'lease_keep_alive', lease_keep_alive: { ID: rootsLease } },
@@ -101,7 +110,8 @@ function* callUntilDone(client: WorkloadClient, request: ClientRequest): Script<
     const done = yield* client.etcd.call(request);
     if (done.status === 'ok') return mayBePending;
     if (/already|is not granted|not enabled|not found/.test(done.message)) return mayBePending;
-    // An earlier attempt enabled auth, and this client has not signed in yet.
+    // This error means that an earlier attempt did enable auth, so the request now fails because this client
+    // has not signed in.
     if (request.kind === 'auth_enable' && done.message === errors.userEmpty.message) return mayBePending;
     mayBePending ||= done.status === 'unknown';
     yield* client.sleep(100);
@@ -189,10 +199,11 @@ function* runGuest(client: WorkloadClient): Script {
   while (!client.over) {
     const name = random.chance(2, 3) ? regular : bytes(random.pick(['u1', 'u2']));
     const signedIn = yield* etcd.authenticate(name, random.pick(passwords));
-    // Short sessions make sign-ins race with password changes. Long ones make tokens outlive them.
+    // Vary the number of requests per sign-in. With few, sign-ins race with password changes. With many, a
+    // token is still in use after its user's password has changed.
     const calls = signedIn.status === 'ok' ? random.pick([1, 1, 2, 2, 10, 30]) : 0;
     for (let call = 0; call < calls && !client.over; call++) {
-      // Another member may not know the token yet.
+      // Sometimes send the first request to a random member, which may not know the new token yet.
       const where =
         call === 0 && random.chance(1, 3) ? { endpoint: nodeId(random.between(1, client.members)) } : {};
       yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }), where);
@@ -325,7 +336,10 @@ function* readOpenRange(trespasser: Trespasser): Script {
   for (const { key } of found.response.kvs) noteAttempt(trespasser, 'read', text(key), { callNs, returnNs });
 }
 
-/** Watches that open-ended range. The watch must be denied, because no role covers all of it. */
+/**
+ * Watches the open-ended range that starts at a guarded key. The watch must be denied, because no role covers
+ * that whole range.
+ */
 function* watchOpenRange({ client, user, keys }: Trespasser): Script {
   const watch = yield* client.etcd.watch({ key: bytes(keys[0] ?? ''), range_end: endOfKeys });
   const response = yield* watch.next(client.random.between(50, 300));

@@ -151,7 +151,10 @@ class EtcdTraffic extends Traffic {
     }
   }
 
-  /** Uses distinct keys, because a txn may not write the same key twice. */
+  /**
+   * Builds the random operations of a multi-op txn. They use distinct keys, because a txn may not write the
+   * same key twice.
+   */
   private multiOps(): RequestOp[] {
     const { random, options } = this;
     const positions = this.picker.pickDistinct(random, options.keys, options.txnOperations);
@@ -165,7 +168,10 @@ class EtcdTraffic extends Traffic {
     });
   }
 
-  /** Occasionally names a missing lease, which must fail the whole txn. */
+  /**
+   * Builds a put for a txn. Occasionally the put refers to a lease that does not exist, which must make the
+   * whole txn fail.
+   */
   private putInTxn(key: ByteString): PutRequest {
     const put = { key, value: bytes(this.value()) };
     return this.random.chance(1, 30) ? { ...put, lease: missingLease } : put;
@@ -179,7 +185,7 @@ class EtcdTraffic extends Traffic {
       this.lease = granted.response.ID;
     }
     const put = yield* etcd.put(bytes(this.key()), bytes(this.value()), { lease: this.lease });
-    // The lease may have expired.
+    // The put may have failed because the lease expired, so grant a new one next time.
     if (put.status === 'fail') this.lease = null;
     return put;
   }

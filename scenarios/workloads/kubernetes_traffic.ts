@@ -38,7 +38,10 @@ export const kubernetesMixes = {
 export interface KubernetesOptions extends TrafficOptions {
   /** The operation weights, such as `kubernetesMixes.Kubernetes`. */
   readonly mix: KubernetesMix;
-  /** The target number of objects. Writers create below half of it and delete above twice it. */
+  /**
+   * The target number of objects. A client only creates objects while it knows of fewer than half this
+   * number, and only deletes them while it knows of more than twice this number.
+   */
   readonly objects: number;
   /** The percentage of operations that are writes. */
   readonly writesPercent: number;
@@ -114,7 +117,10 @@ class KubernetesTraffic extends Traffic {
     }
   }
 
-  /** Acts like an informer: lists all pages at one revision, then watches from the next. */
+  /**
+   * Acts like a Kubernetes informer: lists all objects, page by page, at one revision, and then watches from
+   * the next revision.
+   */
   private *listAndWatch(): Script {
     const revision = yield* this.list();
     if (revision === 0) return;
@@ -137,7 +143,10 @@ class KubernetesTraffic extends Traffic {
     yield* watch.cancel();
   }
 
-  /** Returns the revision of the list, or 0 if a page failed. */
+  /**
+   * Lists all objects page by page, and replaces this client's cache with them. Returns the revision of the
+   * list, or 0 if a request failed.
+   */
   private *list(): Script<number> {
     const found = new Map<string, number>();
     let key = kubernetesRange.key;
@@ -171,7 +180,7 @@ class KubernetesTraffic extends Traffic {
     if (known.size < options.objects / 2) choice = 'create';
     else if (known.size > options.objects * 2) choice = 'delete';
     if (choice === 'create') {
-      // Reuse names, so that a key goes through many generations.
+      // Reuse object names, so that the same key is created and deleted many times.
       yield* this.commit(
         `${prefix}c${this.client.number}-${this.picker.pick(random, options.objects)}`,
         0,

@@ -30,7 +30,10 @@ export function leaseLifetimeMsMax(ttlSeconds: number): number {
   return Math.ceil((ttlSeconds * 1000 + changeCostMs + noticeMs) / (1 - lostShare));
 }
 
-/** Returns whether a lease lived too long. Each unplanned election allows another `handOverMs`. */
+/**
+ * Returns whether an unrenewed lease lived too long. Each election beyond the scheduled leadership transfers
+ * extends the limit by `handOverMs`.
+ */
 function hasOutlived(ttlSeconds: number, livedMs: number, elections: number): boolean {
   const unplanned = Math.max(0, elections - Math.ceil(livedMs / handOverMs));
   return livedMs > leaseLifetimeMsMax(ttlSeconds) + unplanned * handOverMs;
@@ -59,7 +62,10 @@ export function leasesTogether(): Workload {
   };
 }
 
-/** Renews leases just before they expire, then renews again to verify that a successful renewal holds. */
+/**
+ * Renews leases just before they expire. After a successful renewal it renews again, to verify that the lease
+ * was really extended.
+ */
 export function lateRenewals(): Workload {
   return function* workload(client): Script {
     const { etcd, random } = client;

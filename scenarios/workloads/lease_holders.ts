@@ -15,7 +15,7 @@ interface HeldLease {
   readonly key: string;
   readonly lease: LeaseId;
   readonly ttl: number;
-  /** The revision of the put. */
+  /** The revision at which the leased key was written. */
   readonly revision: number;
 }
 
@@ -83,7 +83,8 @@ function* keep(
     if (before.kind !== 'kept') break;
     const got = yield* etcd.get(bytes(key), { serializable: random.chance(1, 4) });
     if (got.status !== 'ok' || got.response.count > 0) continue;
-    // Compare revisions, because a serializable read may come from a member that has not applied the put yet.
+    // The key is missing. Report that only if the lease cannot have expired yet and the response is at least
+    // as new as the put, because a serializable read may come from a member that has not applied the put.
     if ((yield* etcd.now()) < before.untilNs - soonerNs && got.response.header.revision >= revision)
       client.note('vanished', { key, lease: String(lease) });
     break;

@@ -38,7 +38,7 @@ const multiKeyDefaults: MultiKeyOptions = {
 /** A lease id that is never granted. A txn that uses it must fail entirely. */
 const missingLease: LeaseId = 404n;
 
-/** Group reads are counted in batches of this size, to keep the log short. */
+/** A client logs one record per this many group reads, instead of one per read, to keep the log short. */
 const readsPerNote = 25;
 
 interface MixedGroup {

@@ -1,6 +1,7 @@
 /**
- * Helpers shared by the recipe scenarios: typed log topics, conversion of checker results to reports, the
- * watch-gap check and a common nemesis.
+ * Helpers shared by the scenarios that test client recipes, such as locks, elections and queues. They include
+ * typed log topics, conversion of checker results to reports, a check that watches leave no gap after a read,
+ * and a common nemesis.
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
@@ -21,7 +22,10 @@ export interface TopicRecord<Data> {
   readonly data: Data;
 }
 
-/** A typed log topic. `Data` must be plain data, and is returned as it was written. */
+/**
+ * A named, typed channel for a workload's log records. Clients write records with `note`, and a check reads
+ * them back with `of`. `Data` must be plain data.
+ */
 export class Topic<Data> {
   private readonly name: string;
 
@@ -64,11 +68,12 @@ export function nameOf({ client }: { readonly client: number }): string {
 const watching = new Topic<{ readonly read: number; readonly from: number }>('recipe-watching');
 
 /**
- * Adds a check for recipes that read and then wait for a change: the watch must start no later than the
- * revision after the read.
+ * Adds a check to a scenario whose recipe reads a key and then watches it: the watch must start no later than
+ * the revision after the read.
  *
- * A later start can miss an event. The window is about a millisecond and the client only appears slow, so
- * this checks the start revision directly.
+ * A watch that starts later can miss an event. That is hard to observe, because the race lasts about a
+ * millisecond and the client then merely seems slow. So the check inspects each watch's start revision
+ * directly.
  */
 export function withoutGaps(
   scenario: EtcdScenario & Required<Pick<EtcdScenario, 'workload' | 'check'>>,
@@ -196,8 +201,8 @@ function* lossyLinks(nemesis: EtcdNemesis): Script {
 }
 
 /**
- * Drops responses in bursts, so that requests succeed without the client knowing. Each recipe must discover
- * its own earlier writes.
+ * Drops responses in bursts, so that requests succeed without the client knowing. A recipe that retries must
+ * then recognize that its earlier write took effect.
  */
 function* responsesLost(nemesis: EtcdNemesis): Script {
   for (let left = 10; left > 0; left--) {

@@ -35,7 +35,10 @@ export const lockParts = {
 interface OwnerNote {
   readonly token: number;
   readonly requestedNs: number;
-  /** The session is known to be alive until this time, given its last acknowledged renewal. */
+  /**
+   * The time until which the lock holder's session is certain to be alive, based on its last acknowledged
+   * lease renewal.
+   */
   readonly sureUntilNs: number;
 }
 
@@ -118,7 +121,8 @@ function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: numb
 }
 
 function usesOf(observed: WorkloadRecord): Use[] {
-  // Order the writes by revision, which is the order in which the store applied them.
+  // Use each write's revision as its time, so that the checker sees the writes in the order in which the
+  // store applied them.
   return used.of(observed).map(({ data }) => ({
     resource: 'the register',
     token: data.token,

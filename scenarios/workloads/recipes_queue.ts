@@ -83,8 +83,8 @@ function queueOperations(observed: WorkloadRecord): PriorityOperation[] {
 }
 
 /**
- * An attempt that timed out may have claimed the item that a later attempt returns, so a dequeue starts at
- * the first of those attempts.
+ * Rebuilds the dequeue operations from the consumers' logs. A dequeue's start time is that of its first
+ * attempt, because an attempt that timed out may already have claimed the item that a retry returns.
  */
 function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, number>): PriorityOperation[] {
   const operations: PriorityOperation[] = [];
@@ -94,7 +94,8 @@ function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, numb
     ...taking.of(observed),
     ...took.of(observed),
   ];
-  // Each client alternates between "taking" and "took". At equal times, sort "taking" first.
+  // A consumer logs `taking` before each attempt and `took` after it receives an item. At equal times, sort
+  // `taking` first.
   notes.sort(
     (a, b) => a.ns - b.ns || Number(a.data !== null) - Number(b.data !== null) || a.client - b.client,
   );
@@ -105,7 +106,8 @@ function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, numb
       continue;
     }
     began.delete(client);
-    // Skip a redelivery after a crash.
+    // Skip an item that was delivered again because its consumer crashed. Only the first delivery counts as a
+    // dequeue.
     if (claims.has(data.revision)) continue;
     claims.add(data.revision);
     const { value } = data;
@@ -132,7 +134,8 @@ const onceGuarantee = 'every enqueued item is dequeued exactly once (etcd: recip
 function checkDelivery(observed: WorkloadRecord, isFifo: boolean): PropertyReport {
   const operations = queueOperations(observed);
   const { redeliveries, taken } = queueFacts(observed);
-  // With a single client there is no consumer.
+  // Expect the queue to be empty only if the clients finished and there was a consumer. With a single client
+  // there is only a producer.
   const isDrained = observed.woundDown && observed.clients > 1;
   const found = checkQueue(operations, isDrained).filter(
     ({ rule }) => isFifo || rule !== 'first in, first out',

@@ -17,8 +17,8 @@ export function* disarmAlarms({ etcd }: WorkloadClient): Script {
 }
 
 /**
- * Tolerate this many rejected writes without an alarm, because an alarm proposal can be lost in a crash or an
- * election.
+ * The number of writes that may be rejected for lack of space before an alarm must have been raised. It is
+ * not 0, because a proposal to raise the alarm can be lost in a crash or an election.
  */
 const refusalsUnalarmedMax = 100;
 

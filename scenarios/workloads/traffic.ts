@@ -35,14 +35,20 @@ export interface PaceOptions {
 /** The default pace: a closed loop with a mean pause of 40 ms. */
 export const paceDefaults: PaceOptions = { loop: 'closed', pauseMeanMs: 40, waitingMax: 16 };
 
-/** The topic under which a client logs the number of arrivals dropped since its last operation. */
+/**
+ * In an open loop, the log topic under which a client records how many operations it dropped because its
+ * queue was full.
+ */
 export const turnedAwayTopic = 'turned-away';
 
 /** Schedules a client's operations. */
 export class Pace {
   private readonly client: WorkloadClient;
   private readonly options: PaceOptions;
-  /** A separate random stream, so that the number of arrivals does not affect the operations' draws. */
+  /**
+   * The random stream for arrival times. It is separate, so that the number of arrivals does not change which
+   * operations the client draws.
+   */
   private readonly arrivals: RandomStream;
   private nextNs = -1;
   private waiting = 0;
@@ -103,13 +109,16 @@ export type KeyChoice =
 export const uniformKeys: KeyChoice = { kind: 'uniform' };
 
 /**
- * The maximum number of zipfian keys. It keeps the sum of the weights below 2^32, with a first weight of
- * 2^24.
+ * The maximum number of keys in a zipfian distribution. The first key has a weight of 2^24, and this limit
+ * keeps the sum of all weights below 2^32.
  */
 export const zipfRanksMax = 65_536;
 const firstWeight = 2 ** 24;
 
-/** Picks key positions using integer arithmetic. Lower positions are hotter. */
+/**
+ * Picks indexes into a list of keys according to a `KeyChoice`, using only integer arithmetic. In the skewed
+ * distributions, lower indexes are picked more often.
+ */
 export class KeyPicker {
   private readonly choice: KeyChoice;
   /** Element r is the total weight of ranks 0 to r. Extended on demand. */
@@ -185,7 +194,10 @@ export function pickWeighted<Choice extends string>(random: RandomStream, weight
 export interface TrafficOptions extends PaceOptions {
   /** The distribution from which clients pick keys. Default: uniform. */
   readonly keyChoice: KeyChoice;
-  /** The percentage of clients that send random requests from the whole API instead (any_calls.ts). */
+  /**
+   * The percentage of clients that send random requests from the whole etcd API (see any_calls.ts) instead of
+   * running this workload.
+   */
   readonly anyCallsPer100: number;
 }
 
@@ -243,8 +255,9 @@ export interface Role {
 }
 
 /**
- * Assigns workloads by client number. Each role takes its number of clients in order, and the remaining
- * clients run `rest`.
+ * Returns a workload that gives clients different roles by client number. The first `counted[0].clients`
+ * clients run the first role's workload, the next ones the second role's, and so on. The remaining clients
+ * run `rest`.
  */
 export function roles(counted: readonly Role[], rest: Workload): Workload {
   checkInput(rolesSchema, { roles: counted, rest }, 'roles()');

@@ -13,7 +13,9 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { registersSchema } from './options.ts';
 
-/** Ten times the latency of a request with the default disks and links. */
+/**
+ * The longest that a request may take. It is ten times the normal latency with the default disks and network.
+ */
 const waitMsMax = 300;
 
 type KeyCalls = Pick<WorkloadClient, 'get' | 'put' | 'delete' | 'compareAndSwap'>;

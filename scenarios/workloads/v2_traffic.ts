@@ -48,8 +48,8 @@ const queue = '/q';
 /** A client switches to the next member after this many operations. */
 const operationsPerMember = 10;
 /**
- * The step limit of the linearizability search. When it is exceeded, the first half of the history is checked
- * instead.
+ * The step limit of the linearizability search. If the search exceeds it, the check is retried on the first
+ * half of the history, up to `halvingsMax` times.
  */
 const stepsMax = 150_000;
 export const halvingsMax = 4;
@@ -94,7 +94,8 @@ function requestOf(
   const key = random.pick(keys);
   const ttl = random.chance(ttlPer100, 100) ? { ttl: random.between(1, 2) } : {};
   const [prevValue, prevIndex] = [seen.value, seen.index];
-  // With both conditions, one may hold while the other fails.
+  // Sometimes compare both the value and the index, with an index that may be wrong, so that one condition
+  // holds while the other fails.
   const both = { prevValue, prevIndex: prevIndex + random.below(2) };
   const compared = random.pick([{ prevValue }, { prevIndex }, both]);
   const comparison = seen.value === '' ? { prevIndex: seen.index } : compared;
@@ -161,7 +162,10 @@ export function historyOf(notes: WorkloadRecord['notes']): readonly V2Operation[
     });
 }
 
-/** Returns the first `length` operations, as they stood when the next one was called. */
+/**
+ * Returns the history as it was when operation number `length` (from 0) was called. Earlier operations that
+ * had not returned by then get an unknown outcome.
+ */
 export function firstOf(history: readonly V2Operation[], length: number): readonly V2Operation[] {
   const endNs = history[length]?.callNs ?? Infinity;
   return history

@@ -29,15 +29,19 @@ export interface V2WatcherOptions {
   readonly stream: boolean;
   /** The longest time that the watcher spends processing an event. */
   readonly pauseMsMax: number;
-  /** The number of events per 1,000 after which the watcher pauses for `absenceMs`. */
+  /** How often the watcher takes a long pause of `absenceMs`, per 1,000 events received. */
   readonly absencesPer1000: number;
-  /** The length of each such pause. */
+  /** The length of a long pause, during which the watcher reads no events. */
   readonly absenceMs: number;
 }
 
 /**
- * The topics that watchers log. `settled` means that the load was over, the member had served a quorum read
- * sent at `callNs`, and the still-open watch had delivered all its events.
+ * The topics under which watchers log records.
+ *
+ * - `cleared`: the requested index was no longer in the event history.
+ * - `overflown`: the member closed a stream because too many events were queued.
+ * - `settled`: the watcher has caught up. The load was over, its member had served a quorum read sent at
+ *   `callNs`, and the open watch had no more events.
  */
 export const v2WatcherTopics = {
   cleared: 'v2-watch-cleared',
@@ -48,13 +52,16 @@ export const v2WatcherTopics = {
 /** The longest wait for an event before the watcher reconnects, possibly to another member. */
 const eventWaitMsMax = 1500;
 const retryMs = 50;
-/** How long the watcher waits for further events after the quorum read. */
+/**
+ * After the load ends, a watcher makes a quorum read. If no event arrives within this time after it, the
+ * watcher considers itself caught up.
+ */
 const settleMs = 200;
 
 /**
  * Returns a workload that watches a node as v2 clients do: it requests the index after the last event that it
- * received. If that index has been cleared, it reads the node and continues after the index in the error.
- * Once the load ends, it keeps watching until it cannot have missed an event.
+ * received. If that index is no longer in the event history, it reads the node and continues after the index
+ * given in the error. Once the load ends, it keeps watching until it has received every event.
  */
 export function v2Watcher(options: V2WatcherOptions): Workload {
   checkInput(v2WatcherSchema, options, 'v2Watcher()');
@@ -96,7 +103,8 @@ function* read(
     const event: V2WatchEvent | null = yield* watch.next(random.between(100, eventWaitMsMax));
     if (event === null) break;
     next = event.index + 1;
-    // For a past index, etcd sends a stream only the first event.
+    // If the watch started at a past index, etcd sends only the first event, even on a stream. So end the
+    // watch and request the next index.
     if (event.index <= watch.etcdIndex) watch.end();
     if (client.over) continue;
     if (random.chance(absencesPer1000, 1000)) yield* client.sleep(absenceMs);
@@ -123,8 +131,8 @@ function* isSettled(client: WorkloadClient, watch: OpenV2Watch, member: number):
 }
 
 /**
- * A lower step limit, because these histories are ten times longer than those of `v2Traffic` alone. Watch
- * events are checked without a search.
+ * The default step limit of the linearizability search. It is lower than for `v2Traffic` alone, because these
+ * histories are ten times longer. The check of watch events needs no search and is not limited.
  */
 const usualStepsMax = 30_000;
 
@@ -203,8 +211,9 @@ function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Wa
 }
 
 /**
- * Returns the highest index acknowledged before the earliest settling quorum read, or 0 if an open watch has
- * not settled.
+ * Returns the index up to which every open watch must have received its events. That is the highest index
+ * acknowledged before the first of the watchers' final quorum reads. Returns 0 if some open watch never
+ * caught up.
  */
 function settledIndex(
   notes: WorkloadRecord['notes'],
@@ -234,7 +243,10 @@ interface WatchRecord {
   returnNs: number | null;
 }
 
-/** A snapshot at `index` replaced the member's store at `atNs`. */
+/**
+ * Records that a snapshot at `index` replaced the member's store at `atNs`, so that its watchers skipped the
+ * changes in between.
+ */
 interface Skip {
   readonly index: number;
   readonly atNs: number;
@@ -261,8 +273,8 @@ export function watchesOf(notes: WorkloadRecord['notes']): readonly V2Watch[] {
 }
 
 /**
- * Splits a watch at each snapshot. As in real etcd, a watcher gets no events for the changes that a snapshot
- * skips, so the rest is checked as a new watch.
+ * Splits a watch into parts at each snapshot that its member installed. As in real etcd, a watcher gets no
+ * events for the changes that a snapshot skips, so each part is checked as a separate watch.
  */
 function partsOf({ request, client, events, skips, returnNs }: WatchRecord): readonly V2Watch[] {
   const parts: V2Watch[] = [];

@@ -20,8 +20,8 @@ export interface WatchReaderOptions {
   /** The number of concurrent watches per client, all on one stream. Default: 3. */
   readonly watches: number;
   /**
-   * Get the current revision with a serializable read, so that a client stays on its member during a
-   * partition. Default: false.
+   * Whether to read the current revision with a serializable read. That read succeeds on a partitioned
+   * member, so the client stays connected to it instead of failing over. Default: false.
    */
   readonly stays: boolean;
   /** Occasionally request a watch from a negative revision, which must be rejected. Default: false. */
@@ -126,8 +126,8 @@ export interface CompactorOptions {
 }
 
 /**
- * As in etcd's robustness suite: compact every 200 ms, at a revision between the last compaction and slightly
- * beyond the current one.
+ * The defaults follow etcd's robustness suite: compact every 200 ms, at a revision between the last compacted
+ * one and slightly beyond the current one.
  */
 const compactorDefaults: CompactorOptions = { intervalMs: 200, beyond: 5 };
 

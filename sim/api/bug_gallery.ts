@@ -127,8 +127,9 @@ ${bug.code === null ? '' : `**${bug.code}** `}**${bug.title}.** Source: ${bug.so
 
 ${bug.cause}
 
-- Broken: ${bug.guarantee}
-- Caught by: **${bug.check}**. ${bug.missed}
+- Guarantee broken: ${bug.guarantee}
+- Caught by: **${bug.check}**
+- Without that check: ${bug.missed}
 - Lesson: ${bug.lesson}
 - Random search: ${describeSearchResult(finding).message}.`;
   const { script } = bug;

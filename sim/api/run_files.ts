@@ -11,7 +11,7 @@ import { type ScheduledFault } from '../faults/schedule.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
 import { firstDifference } from '../trace/trace.ts';
 import { describeEvent, describeTimeAndLane, JsonLinesReader } from '../trace/json_lines.ts';
-import { argument, Kind, customMessageTypes } from '../trace/kinds.ts';
+import { argument, Kind } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { failureReason } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -53,7 +53,8 @@ export function timelinePage(trace: Uint8Array): string | null {
   if (!existsSync(standalonePage)) return null;
   const page = readFileSync(standalonePage, 'utf8');
   const parts = page.split(tracePlaceholder);
-  if (parts.length !== 2) throw new Error(`${standalonePage}: expected the placeholder ${tracePlaceholder} to occur exactly once`);
+  if (parts.length !== 2)
+    throw new Error(`${standalonePage}: expected the placeholder ${tracePlaceholder} to occur exactly once`);
   return parts.join(Buffer.from(trace).toString('base64'));
 }
 
@@ -113,14 +114,7 @@ export function differenceLines(recorded: RunFile, replayed: RunFile): string[] 
 /** Formats one event for the terminal. A fault is shown as its description instead of its JSON. */
 export function formatEvent(file: RunFile, index: number): string {
   const { trace, info } = file;
-  // Non-raft messages have their own type names, and none of raft's fields.
-  const line = describeEvent(file, index).replace(
-    / type=(\d+)(?: term=.*(?= bytes=))?/,
-    (whole, number: string) => {
-      const name = info.messageTypes?.[Number(number) - customMessageTypes.first];
-      return name === undefined ? whole : ` type=${name}`;
-    },
-  );
+  const line = describeEvent(file, index);
   if (trace.kinds[index] !== Kind.fault) return line;
   const action = builtInFaults.actionIn(trace.text(index, argument('fault', 'text')));
   if (action === null) return line;

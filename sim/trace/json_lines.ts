@@ -6,7 +6,7 @@
 import { printable } from '../../core/base/bytes.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from './codec.ts';
-import { argumentNames, Kind, kindSchemas, textArguments } from './kinds.ts';
+import { argumentNames, customMessageTypes, Kind, kindSchemas, textArguments } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
 import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Trace } from './trace.ts';
@@ -238,8 +238,16 @@ export function describeEvent(file: RunFile, index: number): string {
   const { trace } = file;
   const schema = kindSchemas[trace.kinds[index] as number];
   if (schema === undefined) return `event ${index} of an unknown kind`;
-  const args = (schema.args as readonly string[]).map((name, position) => {
+  const names: readonly string[] = schema.args;
+  const customType = names.includes('type')
+    ? file.info.messageTypes?.[trace.arg(index, names.indexOf('type')) - customMessageTypes.first]
+    : undefined;
+  const args = names.flatMap((name, position) => {
     const value = trace.arg(index, position);
+    if (customType !== undefined && name === 'type') return `type=${customType}`;
+    // A custom message has none of Raft's fields, which lie between `type` and `bytes`.
+    if (customType !== undefined && position > names.indexOf('type') && position < names.indexOf('bytes'))
+      return [];
     if (textArguments.has(name)) return `${name}=${printable(trace.text(index, position))}`;
     return `${name}=${namedArguments[name]?.[value] ?? value}`;
   });

@@ -37,7 +37,9 @@ export class RandomStream implements Random {
    */
   below(bound: number): number {
     if (!(bound >= 1 && bound <= twoTo32) || !Number.isInteger(bound))
-      throw new AssertionError(`expected the upper bound of a random integer to be from 1 to 2^32, got ${bound}`);
+      throw new AssertionError(
+        `expected the upper bound of a random integer to be from 1 to 2^32, got ${bound}`,
+      );
     for (;;) {
       const word = this.generator.int32() >>> 0;
       // Avoid `%`, which is a slow runtime call in V8 for numbers of this size.

@@ -171,7 +171,9 @@ export class Scheduler {
     payload: unknown,
   ): void {
     if (!(timeNs >= this.nowNs) || !Number.isSafeInteger(timeNs))
-      throw new AssertionError(`cannot schedule an event at ${timeNs} ns: the current time is ${this.nowNs} ns`);
+      throw new AssertionError(
+        `cannot schedule an event at ${timeNs} ns: the current time is ${this.nowNs} ns`,
+      );
     const slot = this.freeCount > 0 ? (this.free[--this.freeCount] as number) : this.slots++;
     if (slot === this.times.length) this.grow();
     this.times[slot] = timeNs;

@@ -23,7 +23,10 @@ function keysOf(response: ClientResponse): string {
   return response.kind === 'range' ? response.range.kvs.map((kv) => kv.key).join('') : response.kind;
 }
 
-/** b (2), a (3), c (4), b (5): versions a 1, b 2, c 1. */
+/**
+ * Returns a store in which b, a, c and b again were put at revisions 2 to 5. So b has version 2, and a and c
+ * have version 1.
+ */
 function filled(): MvccStore {
   const store = newStore();
   put(store, 'b', 'x');

@@ -26,7 +26,7 @@ const txn = (compare: Compare[], success: RequestOp[], failure: RequestOp[] = []
   txn: { compare, success, failure },
 });
 
-/** a (2) = 1, b (3) = 1, b (4) = 2. */
+/** Returns a store with three puts: a = 1 at revision 2, b = 1 at revision 3, and b = 2 at revision 4. */
 function filled(): MvccStore {
   const store = newStore();
   for (const request of [put('a', '1'), put('b', '1'), put('b', '2')]) applyRequest(store, request);

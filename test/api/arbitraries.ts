@@ -54,7 +54,10 @@ export function rangeRequest(bounds: Bounds): fc.Arbitrary<RangeRequest> {
   return fc.oneof(fc.record(plain, keyOnly), all);
 }
 
-/** Most puts have no lease, because a store without leases rejects any that do. */
+/**
+ * Generates put requests. Most have no lease, because a store without leases rejects every put that names
+ * one.
+ */
 export function putRequest(lease: fc.Arbitrary<bigint>): fc.Arbitrary<PutRequest> {
   const nonEmpty = value.filter((text) => text.length > 0);
   return fc.oneof(
@@ -70,7 +73,7 @@ export function putRequest(lease: fc.Arbitrary<bigint>): fc.Arbitrary<PutRequest
   );
 }
 
-/** Ids over all 64 bits, as etcd makes them. */
+/** A lease id like those that etcd generates, which use the full 64-bit range. */
 export const grantedLease = 0x694d_71dd_f3a5_c20cn;
 export const leaseId = fc.oneof(
   { weight: 3, arbitrary: fc.constantFrom(1n, grantedLease) },
@@ -118,8 +121,8 @@ export function requestOp(bounds: Bounds, depth = 2): fc.Arbitrary<RequestOp> {
 }
 
 /**
- * A Raft entry with a put nested in `levels` txns. It is built backwards by hand, because the encoder is
- * recursive.
+ * Returns the bytes of a Raft entry with a put nested in `levels` txns. The bytes are built by hand, from the
+ * innermost message outwards, because the normal encoder is recursive and would overflow the stack.
  */
 export function deepTxn(levels: number): Uint8Array {
   const reversed = [0x12, 3, 0x0a, 1, 0x6b].toReversed();

@@ -20,7 +20,7 @@ import { hex, normalEntries, withoutHeader } from './oracle.ts';
 
 const unary = (kind: ClientRequest['kind']): boolean => kind !== 'lease_keep_alive';
 
-/** Whether etcd writes the request into its log as it is. */
+/** Whether etcd writes this request to its Raft log unchanged. */
 function goesThroughTheLog({ request }: Call): boolean {
   if (!isRaftRequest(request) || validateRequest(request) !== null) return false;
   // Linearizable reads need no entry, and the member adds an id to a lease grant that has none.

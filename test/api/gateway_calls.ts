@@ -4,7 +4,10 @@ import { fromText } from '../../core/base/bytes.ts';
 
 export interface Call {
   readonly request: ClientRequest;
-  /** The error that a fresh etcd returns after all earlier calls in the list. */
+  /**
+   * The error that this call is expected to return, when all calls in the list are sent in order to a fresh
+   * etcd.
+   */
   readonly error?: ErrorName;
 }
 
@@ -59,8 +62,8 @@ const leaseCalls: readonly Call[] = [
 ];
 
 /**
- * Peer URLs and whether etcd accepts them. With a learner already present, valid ones fail with
- * tooManyLearners.
+ * Peer URLs, each with whether etcd considers it valid. The test adds them as learners while a learner
+ * already exists, so even a valid URL fails, with tooManyLearners.
  */
 export const peerUrls: readonly (readonly [string, boolean])[] = [
   ['http://127.0.0.1:2', true],

@@ -16,8 +16,8 @@ export function describeRequest(request: RequestOp): string {
 }
 
 /**
- * True if detcd's duplicate-key check may reject a request that etcd accepts: nested txns and open-ended
- * deletes.
+ * Whether detcd's duplicate-key check may reject this request although etcd accepts it. That can happen if it
+ * contains a nested txn or a delete of an open-ended range.
  */
 export function stricterThanEtcd(request: RequestOp): boolean {
   if (request.kind !== 'txn') return false;
@@ -26,7 +26,10 @@ export function stricterThanEtcd(request: RequestOp): boolean {
   );
 }
 
-/** A txn of `outer` operations, one of them a txn of `inner` operations unless that is 0. */
+/**
+ * Builds a txn with `outer` operations. If `inner` is not 0, one of them is a nested txn with `inner`
+ * operations.
+ */
 export function nested(outer: number, inner: number): RequestOp {
   const reads = (count: number): RequestOp[] =>
     Array.from({ length: count }, () => ({ kind: 'range', range: { key: fromText('a') } }));
@@ -51,7 +54,7 @@ export async function hashKv(etcd: GrpcSession, revision: number): Promise<numbe
   return hash;
 }
 
-/** Long enough to outlive the test. */
+/** The TTL of the test's leases, long enough that they never expire during the test. */
 const leaseSeconds = 3600;
 
 export async function grantLease(etcd: GrpcSession, lease: bigint): Promise<void> {
@@ -64,13 +67,13 @@ export async function grantLease(etcd: GrpcSession, lease: bigint): Promise<void
 
 const entryRecord = 2;
 
-/** Data of the WAL's normal entries. */
+/** Returns the payloads of the normal (non-configuration) Raft entries in an etcd WAL file. */
 export function normalEntries(wal: Uint8Array): Uint8Array[] {
   const view = new DataView(wal.buffer, wal.byteOffset, wal.byteLength);
   const found: Uint8Array[] = [];
   for (let at = 0; at + 8 <= wal.length;) {
-    // The low 56 bits are the length; a padded frame has its padding in the top byte. Zero: the preallocated
-    // rest.
+    // In a frame's 8-byte header, the low 56 bits are the length and the top byte gives the padding. A length
+    // of zero marks the start of the file's unused, preallocated space.
     const length = view.getUint32(at, true);
     if (length === 0) break;
     const padding = view.getUint8(at + 7) & 7;
@@ -107,7 +110,10 @@ function normalData(entry: Uint8Array): Uint8Array | null {
 
 const headerField = 100;
 
-/** An InternalRaftRequest without its header, whose id is the proposing member's. */
+/**
+ * Formats an InternalRaftRequest for comparison. It omits the header, because the header's request id depends
+ * on the member that proposed the entry.
+ */
 export function withoutHeader(entry: Uint8Array): string {
   const reader = new ProtobufReader(entry);
   let rest = '';

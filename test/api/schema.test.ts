@@ -19,14 +19,17 @@ const lines = readFileSync(file, 'utf8')
   .split('\n')
   .filter((line) => line !== '' && !line.startsWith('#'));
 
-/** Lines below each heading such as `message etcdserverpb.PutRequest`. */
+/**
+ * etcd's published schema: maps each heading, such as `message etcdserverpb.PutRequest`, to the lines below
+ * it.
+ */
 const published = new Map<string, string[]>();
 for (const line of lines) {
   if (!line.startsWith(' ')) published.set(line, []);
   else [...published.values()].at(-1)?.push(line.trim());
 }
 
-/** Fields that the schemas have although etcd added them only in 3.5. */
+/** Fields that detcd's schemas have, but etcd 3.4's do not, because etcd added them in 3.5. */
 const later = new Set([
   'etcdserverpb.AuthUserAddRequest.hashedPassword',
   'etcdserverpb.AuthUserChangePasswordRequest.hashedPassword',

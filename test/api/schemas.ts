@@ -6,7 +6,10 @@ import { type ByteString, fromText } from '../../core/base/bytes.ts';
 
 export type Schema = MessageSchema<unknown>;
 
-/** Every message that a rpc or a raft entry can hold, by name, nested ones included. */
+/**
+ * Returns the schema of every protobuf message that an RPC or a Raft entry can hold, including nested ones,
+ * by name.
+ */
 export function allSchemas(): ReadonlyMap<string, Schema> {
   const found = new Map<string, Schema>();
   const add = (schema: Schema): void => {
@@ -66,7 +69,10 @@ function fieldOf(spec: NamedField, depth: number): fc.Arbitrary<unknown> {
   return valueOf(type, presence !== 'optional', depth);
 }
 
-/** Messages as they come from the wire: optional fields are absent or not zero. */
+/**
+ * Generates messages as a decoder would return them: an optional field is either absent or has a non-zero
+ * value.
+ */
 export function messageOf(schema: Schema, depth = 0): fc.Arbitrary<unknown> {
   const { fromFields } = schema;
   const fields = schema.fields.filter(

@@ -69,7 +69,8 @@ describe('validation before proposing', () => {
     expect(validateRequest(txn([], times(129, get('a'))))).toBe(errors.tooManyOps);
     expect(validateRequest(txn([txn(times(127, get('a')))]))).toBeNull();
     expect(validateRequest(txn([txn(times(128, get('a')))]))).toBe(errors.tooManyOps);
-    // Siblings do not add up: each of the three nested txns counts as 3 + 125.
+    // Sibling txns do not add up towards the limit of 128 operations. Each of the three nested txns counts as
+    // the parent's 3 operations plus its own 125.
     expect(validateRequest(txn(times(3, txn(times(125, get('a'))))))).toBeNull();
     expect(validateRequest(txn(times(2, get('a'))), 1)).toBe(errors.tooManyOps);
   });
@@ -120,7 +121,7 @@ describe('a txn with thousands of operations', () => {
     const all = Array.from({ length: 16 }, (_, i) => inner(String(i)));
     return txn([...all, ...more]);
   };
-  // A quadratic check would block the member for seconds.
+  // A duplicate-key check that takes quadratic time would block the member for seconds on this txn.
   it('is validated quickly', () => {
     expect(validateRequest(wide([]))).toBeNull();
     expect(validateRequest(wide([put('p0.0.0')]))).toBe(errors.duplicateKey);

@@ -19,7 +19,10 @@ const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex');
 const bounds = { revisionMax: Number.MAX_SAFE_INTEGER };
 const foo = fromText('foo');
 
-/** Every field of every request of a txn, as a real etcd 3.4 wrote it into its WAL. */
+/**
+ * A txn that uses every field of every kind of operation. The test compares its encoding with the bytes that
+ * a real etcd 3.4 wrote to its WAL.
+ */
 const txn: TxnRequest = {
   compare: [
     { target: 'VALUE', result: 'NOT_EQUAL', key: foo, range_end: fromText('fop'), value: fromText('') },
@@ -172,7 +175,7 @@ describe('requests on the wire', () => {
   });
 
   it("reads a compare's operand only if it is the target's, else zero", () => {
-    // Target CREATE, but operand field 4, which is version's.
+    // This compare has the target CREATE, but its operand is in field 4, which belongs to the target VERSION.
     const decoded = decodeRequest('txn', bytes('0a0710011a016b2007'));
     expect(decoded).toMatchObject({
       txn: { compare: [{ target: 'CREATE', result: 'EQUAL', key: 'k', create_revision: 0 }] },

@@ -89,19 +89,19 @@ const usualMix = { puts: 35, gets: 45, swaps: 10, deletes: 5, rich: false };
 
 interface Packing {
   readonly packed: PackedHistory;
-  /** CPU time spent writing the columns, excluding generating the operations. */
+  /** The CPU time spent packing the operations into columns, excluding the time to generate them. */
   readonly ms: number;
 }
 
 /**
- * Operations generated per batch before packing. The batch must fit into the CPU cache, as a recorder's fresh
- * operations do. With 10,000, cache misses take a third of the time.
+ * The number of operations to generate before packing them into columns. A batch must fit into the CPU cache,
+ * as freshly recorded operations do in a real run. With 10,000, cache misses take a third of the time.
  */
 const batchOperations = 500;
 
 /**
- * Packs a history into columns as a recorder does, leaving no plain objects. Generating it is the most
- * expensive step, so it is generated once and packed `times` times.
+ * Generates a history and packs it into typed-array columns, as a real run records it. Generating is the most
+ * expensive step, so the history is generated once and packed `times` times.
  */
 function packedHistory(
   [operations, clients, keys, unknownPer1000]: readonly [number, number, number, number],
@@ -140,7 +140,7 @@ function cpuMs(work: () => void): number {
   return (user + system) / 1000;
 }
 
-/** Targets for a million operations. */
+/** The time and memory targets for checking a history of a million operations. */
 const storeTargets = { ms: 500, megabytes: 1000 } as const;
 
 function* benchStore(): Generator<Figure> {
@@ -210,7 +210,7 @@ function benchReading(): Figure {
   };
 }
 
-/** A history of watched changes, long enough for a million events. */
+/** Measures the watch checker on a history with about a million watch events. */
 function benchWatches(): Figure[] {
   const history = historyOf(watchedHistory(1, 100_000, 8));
   let events = 0;
@@ -361,8 +361,8 @@ function peerLine({ input, outcome, process: client, callSequence, returnSequenc
 }
 
 /**
- * Times are for whole checks, best of three. Some take seconds, so each result is yielded as soon as it is
- * ready.
+ * Runs all checker benchmarks. Each time is for a whole check, best of three. Some take seconds, so each
+ * result is yielded as soon as it is ready.
  */
 export function* benchCheckers(): Generator<Figure> {
   yield* benchRegisters();

@@ -5,7 +5,10 @@ import { cpuSecondsOf, type Figure } from './measure.ts';
 
 type MakeCluster = (members: number, clients: number, seed: string) => Cluster;
 
-/** The largest cost ratio that counts as flat. It allows for the extra cache misses of a larger state. */
+/**
+ * The cost per event should not grow with the cluster's size or the run's length. This is the largest ratio
+ * of two costs that still counts as no growth. It allows for the extra cache misses of a larger state.
+ */
 const ratioMax = 1.5;
 const minuteMs = 60_000;
 
@@ -30,7 +33,8 @@ function started(cluster: Cluster, pauseMeanMs: number): Cluster {
 }
 
 /**
- * Compares cluster sizes under load. Startup is excluded, because its cost grows with the number of members.
+ * Compares the cost per event in clusters of different sizes under load. Startup is excluded, because its
+ * cost grows with the number of members.
  */
 function overMembers(make: MakeCluster): Figure[] {
   const settleMs = 5000;
@@ -52,7 +56,7 @@ function overMembers(make: MakeCluster): Figure[] {
   ];
 }
 
-/** Compares two periods of one run, an hour apart, at ten operations per second. */
+/** Compares the cost per event early in a run and one virtual hour later, at ten operations per second. */
 function overMinutes(make: MakeCluster): Figure[] {
   const cluster = started(make(5, 5, 'objects'), 495);
   cluster.run(minuteMs * nsPerMs);

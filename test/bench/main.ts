@@ -30,7 +30,10 @@ const suites: Benches = {
   sizes: benchSizes,
 };
 
-/** Two parts of `checkers` can also be run on their own. */
+/**
+ * The benchmarks that can be named on the command line. `porcupine` and `elle` are parts of `checkers` that
+ * can also be run on their own.
+ */
 const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
 
 const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-targets]

@@ -60,7 +60,7 @@ export class MemoryDisk implements Disk {
     for (const token of this.done.splice(0)) onDisk(token);
   }
 
-  /** Completes every sync, also those that the backend submits meanwhile. */
+  /** Completes every pending sync, including those that the backend submits in response. */
   settle(backend: Backend): void {
     while (this.done.length > 0) for (const token of this.done.splice(0)) backend.onDisk(token);
   }

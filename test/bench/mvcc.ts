@@ -16,7 +16,10 @@ const rangeKeys = 100;
 const value = fromText('v'.repeat(100));
 const keys = Array.from({ length: keyCount }, (_, i) => fromText(`key/${String(i).padStart(6, '0')}`));
 
-/** Not in key order, so that the index is not filled from one end. 7919 is prime and so visits every key. */
+/**
+ * Returns the i-th key in a scattered order, so that the index is not filled from one end. The stride 7919 is
+ * prime, so every key is visited.
+ */
 function keyAt(i: number): ByteString {
   return keys[(i * 7919) % keyCount] as ByteString;
 }
@@ -31,7 +34,7 @@ function range(i: number): RequestOp {
   return { kind: 'range', range: { key, range_end } };
 }
 
-/** Compare-and-swap on the value's presence, as locks and counters do it. */
+/** Returns a txn that puts a key only if it exists. Locks and counters use such compare-and-swap txns. */
 function compareAndSwap(i: number): RequestOp {
   const key = keyAt(i);
   return {
@@ -87,7 +90,10 @@ function seconds(work: () => void): number {
   return (performance.now() - start) / 1000;
 }
 
-/** One member's state machine without log, disk and network: 10,000 keys with values of 100 bytes. */
+/**
+ * Measures one member's state machine alone, without the Raft log, disk or network. It uses 10,000 keys with
+ * values of 100 bytes.
+ */
 function benchApply(): Figure[] {
   const bench = new Bench();
   const apply = (make: (i: number) => RequestOp) => (i: number) => bench.apply(make(i));
@@ -113,7 +119,7 @@ function benchApply(): Figure[] {
 const manyKeys = 1_000_000;
 const spanKeys = 100_000;
 
-/** Not in key order either; the prime visits every key. */
+/** Like `keyAt`, for the benchmark with a million keys. */
 function manyKeyAt(i: number): ByteString {
   return fromText(`key/${String((i * 7919) % manyKeys).padStart(8, '0')}`);
 }
@@ -131,7 +137,10 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed;
 }
 
-/** A million keys, each put twice; the first put of each is then compacted away. */
+/**
+ * Measures a store with a million keys. Each key is put twice, and the first revision of each is then
+ * compacted away.
+ */
 function benchMany(): Figure[] {
   const bench = new Bench();
   putMany(bench);

@@ -11,7 +11,9 @@ import { fastestSeconds, type Figure } from './measure.ts';
 
 const silent: Log = { enabled: () => false, line: () => undefined };
 const payload = new Uint8Array(64);
-/** Entries that stay in the log, as a member keeps some for slow followers. */
+/**
+ * The number of entries left in the log after a compaction. A real member also keeps some for slow followers.
+ */
 const keptEntries = 1000;
 const compactEvery = 4096;
 
@@ -102,7 +104,10 @@ function measure(size: number, together: number): { committed: number; steps: nu
   return { committed: proposals / seconds, steps: steps / seconds };
 }
 
-/** Proposals one after the other, and in groups of 16 as concurrent clients make them. */
+/**
+ * Measures Raft's throughput with one proposal at a time, and with groups of 16, as concurrent clients would
+ * produce.
+ */
 export function benchRaft(): Figure[] {
   const figures: Figure[] = [];
   for (const size of [3, 5]) {

@@ -35,7 +35,10 @@ const loads: readonly Load[] = [
 ];
 const keys = 10_000;
 const smallValue = fromText('x'.repeat(100));
-/** Maximum large values per run. They all stay in the database, which has a quota. */
+/**
+ * The maximum number of large values that one run writes. They all stay in the database, and more would
+ * exceed its quota.
+ */
 const largeValuesMax = 50;
 const warmUpMs = 10_000;
 

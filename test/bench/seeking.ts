@@ -6,8 +6,8 @@ import { cpuSecondsOf, type Figure } from './measure.ts';
 const seeks = 50;
 
 /**
- * Seeks to points across a run, refilling the timeline in between. The slowest seek is one that triggers a
- * full GC.
+ * Measures the time to seek to points across a run. Between seeks, the timeline rebuilds its paused copies of
+ * the simulation (`refill`), which is not timed. The slowest seek is one that triggers a full GC.
  */
 export function benchSeeking(scenario: EtcdScenario): Figure[] {
   const timeline = new Timeline({ scenario, seed: '1' }, { clock: () => performance.now() });

@@ -15,12 +15,15 @@ import { openCluster } from '../etcd/open_cluster.ts';
 
 const members = 5;
 const repeats = 4;
-/** Rates are per second of CPU time, which other programs on the machine affect least. */
+/**
+ * The unit of the rates. They are per second of CPU time, which other programs on the machine affect less
+ * than wall time.
+ */
 const perSecond = 'per CPU s';
 
 /**
- * A cluster without liveness checks. A quarter of all seeds serialize messages, and this picks a seed that
- * matches `wire`.
+ * Creates a cluster without liveness checks. With a quarter of all seeds, messages are serialized to bytes
+ * instead of passed as objects. This picks a seed that serializes them exactly if `wire` is true.
  */
 export function benchCluster(count: number, clients: number, seed: string, wire = false): Cluster {
   for (let attempt = 0; ; attempt++) {
@@ -73,7 +76,10 @@ function loaded(): Figure[] {
   ];
 }
 
-/** Five clients that pause this long on average. A response takes about 5 ms. */
+/**
+ * Returns a fault-free scenario with five clients that pause for `pauseMeanMs` on average between operations.
+ * A response takes about 5 ms.
+ */
 function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload: Workload } {
   return {
     name: 'bench',
@@ -87,12 +93,15 @@ function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload:
   };
 }
 
-/** About 50 operations a second. */
+/** A fault-free scenario with about 50 operations a second. */
 const calm = withoutFaults(95);
-/** About 20 operations a second. */
+/** A fault-free scenario with about 20 operations a second. */
 const calmer = withoutFaults(245);
 
-/** One of these four seeds serializes its messages, the same share as in a swarm. */
+/**
+ * With one of these four seeds, messages are serialized to bytes. That is the same share as in a swarm of
+ * random seeds.
+ */
 const calmSeeds = ['1', '2', '3', '4'];
 
 /**

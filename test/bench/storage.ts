@@ -20,7 +20,7 @@ function put(i: number): RequestOp {
 
 /** Sends `count` requests to a member and commits its backend every `commitEvery` requests. */
 function filled(count: number, request: (i: number) => ClientRequest, commitEvery: number): SingleMember {
-  // No snapshot: the log is read from its first entry on.
+  // Disable snapshots, so that a restart reads the log from its first entry.
   const single = new SingleMember(1, [], { config: { snapshotCount: Infinity } });
   single.lead();
   for (let i = 0; i < count; i++) {
@@ -76,7 +76,7 @@ async function bytesOfEtcd(txns: number): Promise<number | null> {
       });
       await etcd.call('kv/txn', { success });
     }
-    // A batch is committed 100 ms after its first change.
+    // Wait for etcd's backend to commit, which it does 100 ms after a batch's first change.
     await new Promise((resolve) => setTimeout(resolve, 300));
     const status = await etcd.call('maintenance/status', {});
     return Number(status['dbSize']);
@@ -87,7 +87,7 @@ async function benchSize(): Promise<Figure[]> {
   const txns = Math.floor(sizePuts / putsPerTxn);
   const theirs = await bytesOfEtcd(txns);
   if (theirs === null) return [];
-  // detcd's batches end at 10,000 operations.
+  // Commit detcd's backend about every 10,000 puts, which is its batch limit.
   const single = filled(
     txns,
     (txn) => ({ kind: 'txn', txn: { compare: [], success: putsOf(txn), failure: [] } }),

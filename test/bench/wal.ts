@@ -39,7 +39,10 @@ function filled(count: number, perSave: number): { disk: VirtualDisk; ms: number
   return { disk, ms, bytes };
 }
 
-/** Appends with a sync each, through the virtual disk; then a restart. */
+/**
+ * Measures WAL appends on the virtual disk, in batches and with one sync per entry, and recovery after a
+ * restart.
+ */
 export function benchWal(): Figure[] {
   filled(appendEntries / 10, batch);
   const batched = filled(appendEntries, batch);

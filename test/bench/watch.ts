@@ -6,7 +6,10 @@ import { RandomStream } from '../../sim/world/random.ts';
 import { fastestSeconds, type Figure } from './measure.ts';
 
 const watcherCount = 10_000;
-/** Each client's watchers fit into its channel. */
+/**
+ * The number of watchers per stream. It is small enough that one event for each of them fits into the
+ * stream's queue.
+ */
 const watchersPerStream = 100;
 const fanOutPuts = 50;
 const distinctPuts = 100_000;
@@ -111,7 +114,7 @@ function distinctKeys(end: (i: number) => ByteString | undefined): number {
   });
 }
 
-/** All watchers start in the past, 100 revisions ago. */
+/** Measures the seconds that all watchers take to catch up when they start 100 revisions in the past. */
 function catchUp(): number {
   const history = 100;
   return fastestSeconds(2, () => {

@@ -14,7 +14,8 @@ describePage('accessibility', (stage) => {
   });
 
   const widths = [1280, 800, 400];
-  // Themes differ only in colour, so the dark theme needs only the colour rules.
+  // The themes differ only in colour, so the dark theme is checked only against these colour-related axe
+  // rules.
   const colorRules = ['color-contrast', 'link-in-text-block'];
 
   it.each(pageStates)('violates no rule in any theme or width: $name', async (state) => {

@@ -4,8 +4,8 @@ import { patternOf, technicalTerms } from '../viz/lessons/technical_terms.ts';
 import { describePage } from './viewer_fixture.ts';
 
 /**
- * Returns all text in the viewport except the lesson's title, which names the term that is about to be
- * defined.
+ * Returns all text in the viewport. It omits the lesson's title, which may name a technical term before the
+ * lesson has defined it.
  */
 function written(page: Page): Promise<string> {
   return page.evaluate(`(() => {

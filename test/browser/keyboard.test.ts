@@ -31,7 +31,7 @@ interface Check {
    * live run.
    */
   readonly on: 'trace' | 'run' | 'live';
-  /** The fields that must all change. */
+  /** The fields of the observed state that the key press must change. */
   readonly changes: readonly (keyof ObservedState)[];
   /** How often to press the key. One step of a live run may be too short to change the displayed time. */
   readonly times?: number;
@@ -44,7 +44,7 @@ const runLink = 'scenario=leader-isolated&seed=5&members=3&durationMs=4000&sel=3
 const moved: Check = { on: 'trace', changes: ['axis'] };
 const jumped: Check = { on: 'trace', changes: ['inspector', 'announced'] };
 
-/** By the first key of each command in the registry. */
+/** The expected effect of each keyboard shortcut, indexed by its first key in `commands`. */
 const checks: Readonly<Record<string, Check>> = {
   ArrowRight: jumped,
   ArrowLeft: jumped,
@@ -116,8 +116,9 @@ function see(page: Page): Promise<ObservedState> {
 }
 
 /**
- * Returns a generator of links that select a delivery with an effect, between elections and faults. Each link
- * differs, so that it triggers `hashchange`.
+ * Returns a function that produces links to a view in which a message delivery is selected. The delivery has
+ * an effect, and has elections and faults before and after it, so that every navigation key has somewhere to
+ * go. Each link differs, so that it triggers `hashchange`.
  */
 function messageLinks(): () => string {
   const { trace } = syntheticRun(run);

@@ -111,7 +111,7 @@ describePage('legibility', (stage) => {
     expect(await page.locator('.table-row[data-event]').count()).toBeGreaterThan(5);
     await page.keyboard.press('b');
     await drawn(page);
-    // The lanes are back as they were.
+    // After the table is closed, the timeline's axis is the same as before.
     expect(await page.locator('.axis').textContent()).toBe(axis);
     expect(errors).toEqual([]);
     await page.close();

@@ -7,7 +7,7 @@ import { describePage } from './viewer_fixture.ts';
 
 const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
 
-/** Levels A and AA. */
+/** The axe tags for WCAG levels A and AA. */
 const wcag = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'];
 
 interface AxeFinding {

@@ -23,7 +23,7 @@ describePage('live runs and forks', (stage) => {
     await page.waitForSelector('.verdict.passed');
   }
 
-  /** Saves from the list of forks and returns the file's path. */
+  /** Clicks the save button named `what` in the forks dialog, and returns the path of the downloaded file. */
   async function save(page: Page, what: string): Promise<string> {
     const [download] = await Promise.all([
       page.waitForEvent('download'),
@@ -90,7 +90,8 @@ describePage('live runs and forks', (stage) => {
     expect(scenario).toMatch(/nemesis\.partitionOneWay\(\[1\], \[2, 3\]\);/);
     expect(readFileSync(await save(page, 'Save this exact run'), 'utf8')).toContain(`digest ${forked}`);
 
-    // Both runs share their past, and one click compares them.
+    // The fork and the original run are identical up to the fork point. Comparing them shows the first
+    // difference.
     await page.getByRole('button', { name: 'Compare with the live run' }).click();
     await page.waitForSelector('.difference-text');
     const difference = (await page.locator('.difference-text').textContent()) ?? '';

@@ -14,7 +14,10 @@ const program = `setInterval(async () => {
 setTimeout(() => { throw new Error('out of invoices'); }, 4000);
 `;
 
-/** etcd, the given services, a callback protocol that the clients use, and a service with its own fault. */
+/**
+ * Returns the source of a scenario file that combines etcd, the given services, a callback protocol that the
+ * clients use, and a service with a custom fault.
+ */
 const mixed = (services: string): string => `import { callback, defineFault, etcd, field, node } from 'detcd';
 const evict = defineFault({
   kind: 'evict',

@@ -139,7 +139,8 @@ export function measureSearches(page: Page, queries: readonly string[]): Promise
 }
 
 /**
- * Measures the time to draw causal cones across the run. The first one also builds the shared causal order.
+ * Measures the time to draw the causal cones of events across the run. The first measurement includes
+ * building the happened-before relation, which later cones reuse.
  */
 export function measureCones(page: Page, link: string, events: number, count = 20): Promise<number[]> {
   return page.evaluate(`(async () => {

@@ -56,7 +56,8 @@ describePage('the stage on a phone', (stage) => {
       }
       await page.locator('.lesson-turn a').click();
     }
-    // Also check five logs, the second of two runs, and the stage outside a lesson.
+    // Also check a lesson that draws five Raft logs, a step about the second of a lesson's two runs, and the
+    // animation outside a lesson.
     for (const link of ['lesson=figure-8&step=2', 'lesson=prevote&step=3', 'live=on&members=5&stage']) {
       await page.goto(`${stage.home}?lang=${lang}#${link}`);
       await page.reload();
@@ -203,7 +204,8 @@ describePage('the stage', (stage) => {
 
   it('has no styles that force page-wide style recalculation while the lanes zoom', async () => {
     stage.files.trace('zoomed.detcd', { events: 8000 });
-    // The start page loads the stage's styles, and they stay loaded.
+    // Open the start page first, because it loads the cluster animation's CSS, which then stays loaded in the
+    // timeline view.
     const { page } = await stage.browser.open(stage.home);
     await page.waitForSelector('.entry-card');
     await page.evaluate(`location.hash = 'trace=traces/zoomed.detcd'`);
@@ -234,7 +236,7 @@ describePage('the stage', (stage) => {
       0,
       false,
     ]);
-    // The scenario's description would give away the ending.
+    // The scenario's description must be hidden, because it would give away the lesson's answers.
     expect(await page.locator('.run-name p').isVisible()).toBe(false);
     expect(await page.locator('.run').innerText()).not.toMatch(/pre-|lesson-/);
     await page.getByRole('button', { name: /^Back to the lanes/ }).click();

@@ -55,7 +55,10 @@ const failed: SwarmResult = {
   ],
 };
 
-/** Returns the results file of a small swarm: two passing runs, one failure and one detected canary. */
+/**
+ * Returns the results file of a small swarm: two passing runs, one failing run, and one run that found the
+ * canary (a bug injected on purpose to test the checkers).
+ */
 export function swarmResults(): string {
   const runs = [
     passed,

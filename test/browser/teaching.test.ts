@@ -68,7 +68,8 @@ describePage('teaching features', (stage) => {
   it('a link and its QR code open the exact moment, confirm copying, and work embedded', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#scenario=lesson-election&seed=1`, still);
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
-    // Observe the confirmation, because it may vanish before a slow machine checks for it.
+    // Record the "Link copied" notice with a MutationObserver, because on a slow machine it may vanish before
+    // the test checks for it.
     await page.evaluate(`new MutationObserver(() => { window.wasSeen ||= document.querySelector('.copied')?.checkVisibility(); })
       .observe(document.body, { childList: true, subtree: true })`);
     await page.getByRole('button', { name: /^Copy a link/ }).click();

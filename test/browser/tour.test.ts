@@ -32,7 +32,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.setViewportSize({ width: 1280, height: 800 });
     const panel = page.locator('.inspector');
 
-    // 1. What is wrong.
+    // Tutorial step 1: the verdict shows what is wrong.
     const linkName = 'A stale read: find out why in three minutes';
     expectQuoted(linkName);
     await page.getByRole('link', { name: linkName }).click();
@@ -52,7 +52,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await picture(page, 'tour-1');
     await page.locator('.violation summary').click();
 
-    // 2. Where it happened.
+    // Tutorial step 2: jump to where it happened.
     const show = page.getByRole('button', { name: /^Show it at / });
     expectQuoted(await show.innerText());
     await show.click();
@@ -63,7 +63,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     expectQuoted('**n2, leader, term 7**', '**n3, leader, term 8**');
     await picture(page, 'tour-2');
 
-    // 3. Which member responded.
+    // Tutorial step 3: find the member that responded.
     expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 responds/);
     expectQuoted('_n2 gets the request_, _n2 responds_');
     await page.keyboard.press(']');
@@ -76,7 +76,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     expect(await page.locator('.axis').first().textContent()).toMatch(/22\.87\d* s/);
     await picture(page, 'tour-3');
 
-    // 4. The cause.
+    // Tutorial step 4: find the cause.
     await page.keyboard.press('Escape');
     expect(await panel.innerText()).toMatch(/injected bugs\s+local-reads/);
 

@@ -11,7 +11,10 @@ const found = hunted.findings.flatMap((finding) =>
   finding.found === null ? [] : [{ bug: finding.bug as BugId, ...finding.found }],
 );
 
-/** `npm run hunt` does the search. This replays the fault schedules of the runs that found a bug. */
+/**
+ * `npm run hunt` searches for the injected bugs with random seeds and stores its findings. These tests only
+ * replay the stored fault schedules of the runs that found a bug.
+ */
 describe('the last hunt', () => {
   it('found most real bugs, half of them within 200 runs', () => {
     const real = new Set<string>(injectedBugs.flatMap(({ id, code }) => (code === null ? [] : [id])));

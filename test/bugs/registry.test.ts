@@ -7,8 +7,8 @@ const upTo = (family: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${family}${index + 1}`);
 
 /**
- * The codes of the known bugs: apply and durability, watch, lease, auth, raft, disk and Jepsen. D5 was never
- * assigned.
+ * The codes of all known bugs. The letter is the family: B for apply and durability, W watch, L lease, A
+ * auth, R raft, D disk and J Jepsen. D5 was never assigned.
  */
 const listed = [
   ...upTo('B', 14),

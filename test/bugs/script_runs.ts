@@ -2,12 +2,15 @@ import { expect, it } from 'vitest';
 import type { InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
-/** A script must be as small as a shrunk run: at most this many faults. */
+/**
+ * The maximum number of faults in the scenario that reproduces an injected bug. It keeps those scenarios as
+ * small as a shrunk run.
+ */
 const faultsMax = 10;
 
 /**
- * Defines two tests per script. With the bug, the first violation is the check that the registry names.
- * Without it, the run passes.
+ * Defines two tests for each injected bug that has a reproducing scenario (its script). With the bug, the
+ * run's first violation must be the one in the bug's `check` field. Without the bug, the run must pass.
  */
 export function testBugScripts(bugs: readonly InjectedBug[]): void {
   for (const { id: bug, check, script } of bugs) {

@@ -1,4 +1,7 @@
-/** A brute-force reference for auth, key by key: one user, two roles, and ranges over three keys. */
+/**
+ * Compares the auth checker with a brute-force reference that evaluates permissions key by key. The histories
+ * have one user, two roles, and ranges over three keys.
+ */
 import { it } from 'vitest';
 import { authModel } from '../../sim/services/etcd/checkers/auth.ts';
 import type { AuthOperation } from '../../sim/services/etcd/checkers/history/etcd_history.ts';

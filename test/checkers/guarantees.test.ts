@@ -36,7 +36,8 @@ const events = (...list: readonly object[]) => ({ kind: 'events', revision: 5, e
 const [a, b, c, d] = [event(2, 'a'), event(3, 'b'), event(4, 'c'), event(5, 'd')];
 
 /**
- * The keys a, b and c are written at revisions 2 to 4, and d and e together at 5. One watch gets `responses`.
+ * Builds a history in which the keys a, b and c are written at revisions 2 to 4, and d and e together at
+ * revision 5. It has one watch, which receives `responses`.
  */
 function watched(request: object, ...responses: readonly object[]): EtcdHistory {
   const success = ['d', 'e'].map((key) => ({ kind: 'put', key, value: 'x' }));
@@ -134,7 +135,10 @@ describe('checkers of objects', () => {
   const acquire = call('acquire');
   const sameId = call('generate', null, 1);
 
-  /** Each call is made by its own client, after the previous one has returned. */
+  /**
+   * For each object model, a sequence of calls that violates it. Each call is made by a different client,
+   * after the previous call has returned.
+   */
   const violatingCalls: Readonly<Record<string, readonly ReturnType<typeof call>[]>> = {
     'multi-register': [call('txn', [['w', 0, 1]]), readPair(2, null)],
     mutex: [acquire, acquire],

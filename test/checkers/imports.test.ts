@@ -1,11 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { importsOf, sources } from '../tidy/sources.ts';
 
-/** Small helpers, limits, messages and violations. */
+/**
+ * The modules that every checker may import: other generic checkers, small helpers, limits, messages and
+ * violations.
+ */
 const generic =
   /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:untrusted_input|violation)\.ts$)/;
 
-/** The requests and responses of etcd's API, but nothing of how a member works. */
+/**
+ * The additional modules that etcd's checkers may import. They define the requests and responses of etcd's
+ * API, but not how a member works.
+ */
 const etcdApi = /^(?:sim\/services\/etcd\/checkers\/|core\/api\/)/;
 
 describe('imports of checkers', () => {

@@ -101,7 +101,10 @@ function validEvents(seed: number): Seen[] {
   return seen;
 }
 
-/** Reports one term of leadership, in which the members behave correctly or do one thing too early. */
+/**
+ * Feeds the invariant checkers the events of one leader's term. The members behave correctly, except that
+ * `wrong` may name one step to take too early.
+ */
 function reportTerm(
   { ordering: reported, responses, audit }: Invariants,
   { member, term, wrong }: Of<'leadership'>,
@@ -231,7 +234,10 @@ function broken(seen: readonly Seen[]): Set<InvariantName> {
 
 type Of<Kind extends Seen['kind']> = Extract<Seen, { readonly kind: Kind }>;
 
-/** Mutates one event of a kind by dropping, changing or adding to it. */
+/**
+ * Returns a mutation that replaces one event of the given kind with the events that `change` returns. That
+ * can drop the event, alter it or add to it.
+ */
 function one<Kind extends Seen['kind']>(
   kind: Kind,
   change: (each: Of<Kind>) => readonly Seen[],
@@ -249,8 +255,8 @@ function one<Kind extends Seen['kind']>(
 const other = (member: number): number => (member % 3) + 1;
 
 /**
- * The type requires a mutant for every invariant. Liveness properties need a running cluster and are tested
- * below.
+ * For each invariant, a mutation of a valid event sequence that violates it. The type makes the compiler
+ * require one for every invariant. Liveness properties need a running cluster and are tested below.
  */
 const mutants: Readonly<
   Record<
@@ -333,7 +339,10 @@ describe('the observed events of a cluster', () => {
 describe('properties that need a running cluster', () => {
   afterEach(() => void vi.restoreAllMocks());
 
-  /** Corrupts the members' logs without the fault atlas knowing, so that they cannot restart. */
+  /**
+   * Corrupts the members' WAL files so that they cannot restart. It bypasses the fault atlas, which tracks
+   * disk damage, so the checkers still expect the cluster to recover.
+   */
   function destroy(cluster: Cluster, victims: readonly number[]): void {
     for (const member of victims) {
       const disk = cluster.disk(member);

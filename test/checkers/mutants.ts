@@ -1,10 +1,14 @@
 /**
- * Mutation tests for checkers: each guarantee has mutants of a valid history that the checker must reject.
+ * Mutation tests for checkers. For each guarantee, a test corrupts a valid history in a specific way (a
+ * mutant), and the checker must reject the result.
  */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
-/** Drops, duplicates, moves or changes one item. Returns null if the history has no suitable item. */
+/**
+ * Corrupts a valid history by dropping, duplicating, moving or changing one item, which `pick` selects.
+ * Returns null if the history has no suitable item.
+ */
 export type Mutant<History> = (history: History, pick: number) => History | null;
 
 export interface Sensitivity<History, Guarantee extends string> {
@@ -12,7 +16,10 @@ export interface Sensitivity<History, Guarantee extends string> {
   readonly truth: (size: number, seed: number) => History;
   /** Returns the guarantees that a history violates. */
   readonly check: (history: History) => readonly Guarantee[];
-  /** The type requires a mutant for every guarantee. */
+  /**
+   * For each guarantee, the mutations that must violate it. The type makes the compiler require at least one
+   * per guarantee.
+   */
   readonly mutants: Readonly<Record<Guarantee, readonly [Mutant<History>, ...Mutant<History>[]]>>;
   readonly numRuns: number;
   readonly sizes?: readonly [number, number];

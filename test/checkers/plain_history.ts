@@ -48,7 +48,7 @@ export interface PersistedEntry {
 export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd?: string;
-  /** Absent or 0 to start at the next change. */
+  /** The revision to watch from. Absent or 0 to start at the next change. */
   readonly startRevision?: number;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
@@ -76,14 +76,17 @@ export interface WatchResponse {
   readonly events?: readonly WatchEvent[];
   /** For a cancelled watch, the revision below which the store was compacted. */
   readonly compactRevision?: number;
-  /** More of the same revision follows in the next response (a watcher that requested fragments). */
+  /**
+   * True if the next response continues this one with more events of the same revision. This happens only if
+   * the watcher requested fragments.
+   */
   readonly fragment?: boolean;
 }
 
 export interface WatchEvent {
   readonly type: 'put' | 'delete';
   readonly key: string;
-  /** Empty for a delete. */
+  /** The new value. Empty for a delete. */
   readonly value: string;
   /** The revision of the change. */
   readonly modRevision: number;
@@ -113,7 +116,10 @@ export interface PutRequest {
   readonly kind: 'put';
   readonly key: string;
   readonly value: string;
-  /** Absent or '0' for no lease, which detaches the key from its previous one. */
+  /**
+   * The lease to attach to the key. If it is absent or '0', the put detaches the key from any lease that it
+   * had.
+   */
   readonly lease?: string;
   readonly prevKv?: boolean;
 }
@@ -121,11 +127,13 @@ export interface PutRequest {
 export interface RangeRequest {
   readonly kind: 'range';
   readonly key: string;
-  /** Absent: `key` alone. '\0': every key from `key` on. Else [key, rangeEnd). */
+  /**
+   * The exclusive end of the key range. If absent, only `key` is read. '\0' means every key from `key` on.
+   */
   readonly rangeEnd?: string;
-  /** Absent or 0: all. */
+  /** The maximum number of pairs to return. Absent or 0 for no limit. */
   readonly limit?: number;
-  /** Absent or 0: the newest. */
+  /** The revision to read at. Absent or 0 for the newest. */
   readonly revision?: number;
   /** Served from one member's possibly stale state, without a real-time guarantee. */
   readonly serializable?: boolean;
@@ -136,7 +144,7 @@ export interface RangeRequest {
    * ascending (etcd: Range).
    */
   readonly sortOrder?: SortOrder;
-  /** Absent: the key. */
+  /** The field to sort by. Default: the key. */
   readonly sortTarget?: SortTarget;
   /** Inclusive revision filters. Absent or 0 for none. `count` also includes the filtered keys. */
   readonly minModRevision?: number;

@@ -21,7 +21,7 @@ type Note = Omit<ClientNote, 'ns'>;
 
 const note = (topic: string, data: unknown = null, client = 1): Note => ({ topic, data, client });
 
-/** The notes are 1 ms apart, from 1 ms on. */
+/** Builds a workload record from client log records (notes), with timestamps of 1 ms, 2 ms and so on. */
 function noted(...notes: readonly (Note | readonly Note[])[]): Partial<WorkloadRecord> {
   return { notes: notes.flat().map((each, at) => ({ ...each, ns: (at + 1) * nsPerMs })) };
 }
@@ -82,7 +82,10 @@ const v2Event = (index: number) => ({
   atNs: 100,
 });
 
-/** The keys /k/1 and /k/2 are set at indexes 1 and 2. One watch receives `events`. */
+/**
+ * Builds a v2 history in which the keys /k/1 and /k/2 are set at indexes 1 and 2, and one watch receives
+ * `events`.
+ */
 function v2Watched(request: object, ...events: readonly object[]): Partial<WorkloadRecord> {
   const defaults = {
     id: 1,
@@ -187,7 +190,10 @@ const violating: Readonly<Record<string, Partial<WorkloadRecord>>> = {
   'zookeeper/no-herd': noted(note('releases'), note('woke', null, 2), note('woke', null, 3)),
 };
 
-/** These scenarios show that a system does not guarantee the property, so they report it without failing. */
+/**
+ * For each property, the scenarios that exist to show that a system does not guarantee it. They report its
+ * violation without failing the run.
+ */
 const notGuaranteed: Readonly<Record<string, readonly string[]>> = {
   'redis/acknowledged-writes': ['redis-failover', 'redis-wait', 'redis-elections', 'redis-any-faults'],
   'swim/accuracy': ['swim-split'],
@@ -206,7 +212,8 @@ describe('checks of workloads', () => {
         { ...state, healedNs: nsPerSecond, woundDown: true, ...observed },
         true,
       );
-    // `scenario/check` is the agreement of a model's nodes, which is tested below.
+    // Skip `scenario/check`. In the protocol models it checks that the nodes agree, and a separate test below
+    // covers that.
     return check({})
       .checks.filter(({ id }) => id !== 'scenario/check')
       .map(({ id, status }) => ({ name: scenario.name, id, idleStatus: status, check }));
@@ -251,7 +258,10 @@ describe('properties of the nodes of protocol models', () => {
     'zookeeper scenario/check': (nodes) => void programs<Server>(nodes)[0]?.history.push(1),
   };
 
-  /** The scenarios of one system share these properties, so one scenario stands for all. */
+  /**
+   * One test case per system and property. All scenarios of a system share these properties, so it is enough
+   * to test one of them.
+   */
   const cases = new Map(
     allScenarios.flatMap((scenario) => {
       const { always = {}, eventually = {}, check } = scenario;
@@ -259,7 +269,8 @@ describe('properties of the nodes of protocol models', () => {
         ...Object.keys(always).map((name) => `always/${name}`),
         ...Object.keys(eventually).map((name) => `eventually/${name}`),
       ];
-      // A result that is not a report counts as `scenario/check`, even if it passes.
+      // If a scenario's `check` returns something other than a property report, such as a boolean, that
+      // result is reported under the id `scenario/check`, even when it passes.
       const results = [check?.(openRun({ scenario, seed: '1' }).state)].flat();
       if (
         check !== undefined &&

@@ -40,7 +40,8 @@ describe('sessions', () => {
     let injected = 0;
     const broken = new Set<string>();
     const property = fc.property(seeds, fc.nat(), fc.boolean(), (seed, pick, onlyReads) => {
-      // With writes, read-your-writes would be violated first.
+      // Sometimes keep only the reads. If the history has writes, the mutation violates read-your-writes
+      // before any other session guarantee.
       const history = realStoreHistory(shape, drawFrom(seed)).filter(
         ({ input }) => !onlyReads || input.kind === 'range',
       );
@@ -87,7 +88,10 @@ describe('leases', () => {
     returnSequence: 2 * id + 1,
     outcome: { status: 'ok', output },
   });
-  /** A 5 s lease is renewed at intervals of `gaps` ms, and observed `afterMs` after the last renewal. */
+  /**
+   * Builds the history of a 5 s lease that is renewed after each of the intervals in `gaps` (ms). `afterMs`
+   * after the last renewal, a client finds it alive or expired, according to `alive`.
+   */
   const life = (gaps: readonly number[], afterMs: number, alive: boolean): EtcdOperation[] => {
     const grant: EtcdRequest = { kind: 'leaseGrant', lease: '7', ttl: 5 };
     const out = [operation(1, 0, 10, grant, { kind: 'leaseGrant', lease: '7', ttl: 5, revision: 1 })];
@@ -122,7 +126,8 @@ describe('leases', () => {
         (g, soon, late) => {
           expect(broken(life(g, soon, true))).toEqual([]);
           expect(broken(life(g, late, false))).toEqual([]);
-          // Within the initial TTL, the grant alone is violated, regardless of renewals.
+          // If the lease expires within its initial TTL, the checker reports `notEarly`, regardless of
+          // renewals. If it expires later, but too soon after a renewal, it reports `renewed`.
           const age = g.reduce((sum, gap) => sum + gap, soon);
           const early = age < 4980 ? 'notEarly' : age > 5030 ? 'renewed' : expect.any(String);
           expect(found(life(g, soon, false))).toEqual([early]);

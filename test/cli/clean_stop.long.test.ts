@@ -100,7 +100,7 @@ describe('a clean stop', () => {
     stop.onSynced(11);
     const [log] = requested;
     expect(requested).toEqual([['log', log?.[1]]]);
-    // Completions with other tokens are ignored.
+    // Sync completions whose tokens do not belong to the shutdown are ignored.
     stop.onSynced(19);
     stop.onSynced(27);
     expect(requested).toHaveLength(1);

@@ -102,7 +102,7 @@ describe('detcd', () => {
   });
 
   it('exits quietly when the reader of its output closes the pipe', () => {
-    // More than a pipe holds.
+    // The output must exceed a pipe's buffer, so that the command is still writing when `head` exits.
     expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
     const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
     const { stdout, stderr } = spawnSync('sh', ['-c', line], { encoding: 'utf8' });

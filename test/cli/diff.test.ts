@@ -58,7 +58,7 @@ describe('detcd diff', () => {
     expect(found.b[0]).toBe('1.500000 s world: crash n2, unsynced writes are lost');
     expect(found.a[0]).not.toBe(found.b[0]);
     expect(found.heads.join()).toMatch(/^fault \d+: .*at 1\.500 s {2}crash n2/);
-    // Find the same event by a linear scan, without digests.
+    // Cross-check the first differing event with a linear scan, which does not rely on digests.
     let same = 0;
     const facts = ({ trace }: RunFile, at: number): unknown =>
       [trace.timesNs[at], trace.kinds[at], trace.lanes[at], trace.causes[at]].join();

@@ -235,7 +235,8 @@ describe('detcd import', () => {
       'import',
       [
         ...[whole(), noDatabase, fatal, behind].map((directory) => ['import', directory, '--check']),
-        // The fixture's v2 store is a stub, which the member detects only when it starts.
+        // Importing this directory fails only once the member starts, because the fixture's v2 store is just
+        // a stub.
         ['import', whole()],
       ],
       normalize,

@@ -7,7 +7,7 @@ import { detcdHere } from './run_here.ts';
 
 interface Pair {
   readonly key: string;
-  /** The gateway omits an empty value. */
+  /** Absent for an empty value, which etcd's JSON gateway omits. */
   readonly value?: string;
   readonly mod_revision: string;
 }

@@ -53,8 +53,8 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
       for (let i = 80; i < 100; i++) await put(etcd, `key${i % 7}`, `theirs ${i}`);
       return contentsOfEtcd(etcd, 1);
     });
-    // After a clean stop, etcd 3.4's backend has every entry if the last one was a write. Ours always does
-    // (clean_stop.long.test.ts).
+    // After a clean stop, etcd 3.4's backend records the last entry as applied only if that entry was a
+    // write, as it is here. detcd's backend always does (see clean_stop.long.test.ts).
     const { appliedIndex, wal } = inspectDirectory(new ReadOnlyDisk(directory));
     expect(appliedIndex).toBe(wal.entries.at(-1)?.entry.index);
     expect(ran('import', directory, '--check')).toContain('FIT');

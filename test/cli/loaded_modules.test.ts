@@ -43,7 +43,7 @@ it('a swarm does not load what only `detcd check` needs', () => {
 });
 
 it('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
-  // A file where the folder should be.
+  // Make the compile cache unwritable, by pointing it at a file instead of a directory.
   const without = { ...env, NODE_COMPILE_CACHE: bin };
   for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {
     const { stdout, stderr } = spawnSync(execPath, [bin, '--version'], { encoding: 'utf8', env: each });

@@ -18,7 +18,7 @@ const other = 0x91bc3c398fb3c146n;
 const cluster = 0xcdf818194e3a8c32n;
 
 const steps = { wal: 1, publisher: 2, backend: 3, unused: 9 } as const;
-/** Small, so that a few entries fill several segments. */
+/** The WAL segment size. It is small, so that a few entries fill several segments. */
 const segmentBytes = 1200;
 
 function text(content: string): Uint8Array {

@@ -14,7 +14,8 @@ describe('bytes as text', () => {
     expect(quoted(Uint8Array.of(0, 0x7f, 0xff, 0xc3, 0x28, 0xe2, 0x82))).toBe(
       '"\\x00\\x7f\\xff\\xc3(\\xe2\\x82"',
     );
-    // A byte order mark, a change of direction, a line separator, a surrogate's encoding, an overlong form.
+    // These must be escaped: a byte order mark, a right-to-left override, a line separator, an encoded
+    // surrogate and an overlong encoding.
     expect(quoted(bytes('\ufeff\u202e\u2028'))).toBe('"\\xef\\xbb\\xbf\\xe2\\x80\\xae\\xe2\\x80\\xa8"');
     expect(quoted(Uint8Array.of(0xed, 0xa0, 0x80, 0xc0, 0xaf))).toBe('"\\xed\\xa0\\x80\\xc0\\xaf"');
   });

@@ -30,15 +30,15 @@ ${workload}
 }
 
 it('an error in a scenario is reported with its line and column, and without a stack trace', () => {
-  expect(errorOf('typo', 'nemesis.foo();')).toBe('3:7: TypeError: nemesis.foo is not a function');
+  expect(errorOf('typo', 'nemesis.foo();')).toBe('3:9: TypeError: nemesis.foo is not a function');
   expect(errorOf('zero', 'nemesis.crash(0);')).toBe(
-    '3:7: there is no machine 0: use 1 (n1), 2 (n2), 3 (n3), 4 (c1). leader() and untilLeader() return 0 when there is no leader.',
+    '3:9: there is no machine 0: use 1 (n1), 2 (n2), 3 (n3), 4 (c1). leader() and untilLeader() return 0 when there is no leader.',
   );
   expect(errorOf('half', 'nemesis.links({ lossPer10k: 0.5 });')).toMatch(
-    /^3:7: links: expected `lossPer10k` to be a whole number from 0 to 10000, found 0.5/,
+    /^3:9: links: expected `lossPer10k` to be a whole number from 0 to 10000, found 0.5/,
   );
   expect(errorOf('client', 'nemesis.partitionClient(2);')).toMatch(
-    /^3:7: there is no client 2: the run has 1/,
+    /^3:9: there is no client 2: the run has 1/,
   );
   expect(errorOf('clock', 'Date.now();')).toMatch(/^3:\d+: Date.now was called during a run/);
   expect(errorOf('past', 'yield* client.sleep(-1);', 'workload')).toMatch(

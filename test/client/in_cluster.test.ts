@@ -138,7 +138,8 @@ describe('an authenticated client', () => {
     const signIns = eventsOfKind(trace, 'invoke').filter((row) =>
       trace.text(row, 3).includes('authenticate'),
     );
-    // The script authenticated once. The client made the other calls itself.
+    // The script called `authenticate` only once, so any further call is the client signing in again
+    // automatically.
     expect(signIns.length).toBeGreaterThan(1);
   });
 });

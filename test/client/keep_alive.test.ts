@@ -9,9 +9,9 @@ const ttl = 6;
 interface Kept {
   readonly world: ScriptedCluster;
   readonly keeper: LeaseKeeper;
-  /** The keeper's current state. */
+  /** Returns the current state of the lease keeper, which renews the lease in the background. */
   readonly state: () => KeeperState | undefined;
-  /** The keeper's final state, or undefined while it is running. */
+  /** Returns the state in which the lease keeper ended, or undefined while it is still renewing the lease. */
   readonly lost: () => KeeperState | null | undefined;
 }
 

@@ -23,7 +23,7 @@ function chiSquared(found: readonly number[], shares: readonly number[]): number
 }
 
 const keys = 20;
-/** The critical value for p = 0.0001 with 19 degrees of freedom. */
+/** The chi-squared critical value for p = 0.0001 with 19 degrees of freedom. */
 const limit = 52.4;
 
 const zipfShares = Array.from({ length: keys }, (_, rank) => 1 / (rank + 1));
@@ -37,7 +37,7 @@ describe.each([
   it('follow their distribution over 100,000 draws', () => {
     const found = counts(choice, keys);
     expect(chiSquared(found, shares)).toBeLessThan(limit);
-    // The test has power: a different distribution is rejected.
+    // As a control, the same counts must not fit a different distribution.
     const other = choice.kind === 'uniform' ? zipfShares : shares.map(() => 1);
     expect(chiSquared(found, other)).toBeGreaterThan(20 * limit);
   });

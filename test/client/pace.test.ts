@@ -27,7 +27,7 @@ const calm: EtcdScenario = {
 
 const seconds = 1_000_000_000;
 
-/** The trace rows of one kind after 4 s. */
+/** Returns the indexes of the trace events of one kind that occur after the first 4 s. */
 function lateRows(trace: Trace, kind: number): number[] {
   const rows = Array.from({ length: trace.length }, (_, row) => row);
   return rows.filter((row) => trace.kinds[row] === kind && (trace.timesNs[row] as number) > 4 * seconds);
@@ -55,7 +55,7 @@ const mixes = {
   'multi-key': (loop: 'open' | 'closed') => multiKeyTxns({ mix: { write: 1 }, loop, pauseMeanMs: 100 }),
 };
 
-/** `npm test` runs one mix; the thorough suite runs all. */
+/** The workloads to test. `npm test` runs only the first, and the thorough suite runs all. */
 const tried = Object.entries(mixes).slice(0, runs(1, 3));
 
 describe.each(tried)('%s', (_name, mixed) => {
@@ -63,7 +63,8 @@ describe.each(tried)('%s', (_name, mixed) => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
     const [openWell, openSlow] = [lateCalls(mixed('open'), false), lateCalls(mixed('open'), true)];
-    // The open loop is limited only by concurrency: two clients with one request each at a time.
+    // On a slow cluster the open loop still sends more requests. Its only limit is that each of the two
+    // clients has one request in flight at a time.
     expect(openSlow).toBeGreaterThan(closedSlow);
     expect(openWell).toBeGreaterThan(0.8 * 120);
     expect(openWell).toBeLessThan(1.2 * 120);
@@ -177,7 +178,7 @@ describe('multi-key txns', () => {
     const status = argument('return', 'status');
     const statuses = lateRows(trace, Kind.return).map((row) => statusNames[trace.arg(row, status)]);
     expect(statuses.length).toBeGreaterThan(100);
-    // A few must fail atomically, because they use a lease that does not exist.
+    // A few txns must fail as a whole, because they refer to a lease that does not exist.
     const failed = statuses.filter((each) => each !== 'ok').length;
     expect(failed).toBeGreaterThan(0);
     expect(failed).toBeLessThan(statuses.length / 20);

@@ -39,7 +39,10 @@ export interface TaskState<Result> {
   result: Result | undefined;
 }
 
-/** A client whose cluster is scripted by the test: every response and timer is triggered explicitly. */
+/**
+ * A real client connected to a fake cluster that the test controls. The test triggers every response and
+ * advances the timers explicitly.
+ */
 export class ScriptedCluster implements ClientPorts, ClientObserver {
   nowNs = 0;
   readonly clock = {
@@ -161,7 +164,7 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
     return stream;
   }
 
-  /** The most recent create request on a stream, by default the newest stream. */
+  /** Returns the most recent watch create request on the stream `id`, which defaults to the newest stream. */
   created(id?: number): Extract<WatchRequest, { kind: 'create' }>['create'] {
     const create = this.stream(id).requests.findLast((request) => request.kind === 'create');
     if (create?.kind !== 'create') throw new Error('no watch was created');

@@ -6,7 +6,9 @@ import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 
-/** Three members, and clients whose scripts a test writes. */
+/**
+ * Creates a simulated three-member cluster with idle clients. The test then starts a script on each client.
+ */
 export function simulated(seed: string, clients: number): Cluster {
   return openCluster({ seed, clients }).cluster;
 }

@@ -7,7 +7,7 @@ import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 
-/** The clients' records from a short run. */
+/** Runs the v2 scenario briefly, and returns the records that its clients logged. */
 function notesOf(seed: string): readonly ClientNote[] {
   const run = openRun({ scenario: v2Keys, seed, durationMs: 3000 });
   run.finish();

@@ -12,8 +12,8 @@ import { isThorough } from '../runs.ts';
 import type { ClientNote } from '../../sim/run/logs.ts';
 
 /**
- * The clients' records from the load phase. With `isWhole`, includes the recovery phase, in which watchers
- * catch up.
+ * Returns the records that the clients logged while the workload ran. With `isWhole`, it also runs the
+ * recovery phase, in which watchers catch up.
  */
 function notesOf(
   request: RunRequest & { readonly durationMs: number },
@@ -128,7 +128,9 @@ const mutants: readonly Mutant[] = [
 type Offer = Parameters<V2Watcher['offer']>;
 type Scan = EventHistory['scan'];
 
-/** The current, unmocked method. Call it with an explicit `this`. */
+/**
+ * Returns an object's method before it is mocked. The result is unbound, so call it with an explicit `this`.
+ */
 function methodOf<Of extends object, Name extends keyof Of>(of: Of, name: Name): Of[Name] {
   return of[name];
 }

@@ -16,7 +16,7 @@ import {
   simulated,
 } from './simulated.ts';
 
-/** Client 1 writes, and this many others watch from the first revision. */
+/** The number of clients that watch from the first revision. Client 1 writes. */
 const watchers = 3;
 
 function loaded(seed: string): { readonly cluster: Cluster; readonly logs: readonly WatchLog[] } {

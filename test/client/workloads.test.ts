@@ -35,7 +35,7 @@ function stormy(range: Range, traffic: Workload): EtcdScenario {
   return { ...crashStorm, name: 'stormy', clients: 6, durationMs: 4000, workload };
 }
 
-/** `npm test` runs a few of them; the thorough suite runs all. */
+/** The workloads to test. `npm test` runs every third one, and the thorough suite runs all. */
 const tried = traffics.filter((_, position) => isThorough || position % 3 === 0);
 
 describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {

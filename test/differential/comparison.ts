@@ -25,7 +25,10 @@ export interface Mismatch {
   readonly theirs: string;
 }
 
-/** A lease with a shorter TTL could expire while a sequence runs. */
+/**
+ * Leases with a shorter TTL than this are revoked at once, because they could expire while a sequence of
+ * steps runs.
+ */
 const lastingSeconds = 30;
 
 export interface Tally {
@@ -34,7 +37,7 @@ export interface Tally {
   readonly differences: DifferenceCounts;
 }
 
-/** Runs one sequence of steps on both sides and compares every response. */
+/** Runs one sequence of steps against both detcd and a real etcd, and compares every response. */
 export class Comparison {
   private readonly ours: Side;
   private readonly theirs: Side;
@@ -78,7 +81,8 @@ export class Comparison {
     this.ourNames.learnWatch(ourRequest);
     this.count(`watch_${step.request.kind}`);
     const theirRequest = resolve<WatchRequest>(step.request, this.theirNames);
-    // A stream keeps its token, and etcd would reject one while auth is off. See `tokensWhileAuthIsOff`.
+    // Open watch streams without a token while auth is disabled. A stream keeps its token, and etcd would
+    // reject it then. See `tokensWhileAuthIsOff`.
     const as = this.ourNames.authIsOn ? step.as : anonymous;
     return this.watches.request(as, ourRequest, theirRequest);
   }
@@ -132,7 +136,9 @@ export class Comparison {
     return null;
   }
 
-  /** Removes timing-dependent state after a request. */
+  /**
+   * Cleans up after a request whose effects depend on timing, so that both servers stay in the same state.
+   */
   private async settle(
     as: Identity,
     request: ClientRequest,
@@ -151,7 +157,10 @@ export class Comparison {
   }
 }
 
-/** Calls a side, and turns a thrown error into a response that can never match the other side's. */
+/**
+ * Sends a request to one of the two servers. A thrown error becomes a response that can never match the other
+ * server's, so it is reported as a mismatch.
+ */
 async function callSide(
   side: Side,
   request: ClientRequest,

@@ -16,13 +16,22 @@ export interface Exchange {
 
 export interface Difference {
   readonly name: string;
-  /** Matches watch requests that are sent to neither side. */
+  /** Returns true for watch requests that must be sent to neither detcd nor etcd. */
   readonly skipsWatch?: (request: WatchRequest, names: Names) => boolean;
-  /** Matches requests that are sent to neither side, given the state learned from detcd's responses. */
+  /**
+   * Returns true for requests that must be sent to neither detcd nor etcd. `names` holds the state learned
+   * from detcd's earlier responses.
+   */
   readonly skipsBoth?: (request: ClientRequest, names: Names) => boolean;
-  /** Matches requests that are not sent to etcd, because the two states would diverge. */
+  /**
+   * Given detcd's response, returns true if the request must not be sent to etcd, because the two states
+   * would then diverge.
+   */
   readonly skipsEtcd?: (exchange: Exchange) => boolean;
-  /** Matches a pair of different responses that leaves both sides in the same state. */
+  /**
+   * Returns true if this difference explains why the two responses differ. Both servers must still be in the
+   * same state afterwards.
+   */
   readonly explains?: (exchange: Exchange, theirs: ClientResponse) => boolean;
 }
 
@@ -72,7 +81,10 @@ function hasEmptyRange(value: unknown): boolean {
   return Object.values(value).some(hasEmptyRange);
 }
 
-/** The request is sent to etcd without its token. */
+/**
+ * While auth is disabled, etcd rejects a request that carries a token, and detcd does not. The comparison
+ * avoids that by sending the request to etcd without its token.
+ */
 export const tokensWhileAuthIsOff: Difference = { name: 'tokens while auth is disabled' };
 
 export const differences: readonly Difference[] = [

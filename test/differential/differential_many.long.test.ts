@@ -7,7 +7,10 @@ import { runDifferential } from './run.ts';
 import { testSeed as seed } from '../seed.ts';
 
 const callsMin = 20_000;
-/** `runs` sequences per profile, with `stepsMax / 2` steps on average. */
+/**
+ * The size of the test: `runs` random sequences for each kind of sequence (profile), with `stepsMax / 2`
+ * steps on average.
+ */
 const amount = { seed, runs: 38, stepsMax: 200 };
 
 describe.runIf(hasEtcd)('the same calls to detcd and to a real etcd', () => {

@@ -16,7 +16,9 @@ import { GrpcWatch } from './grpc_watch.ts';
 import { memberTimes, type Side, type WatchFeed } from './side.ts';
 
 const readyMsMax = 15_000;
-/** Longer than etcd's own request timeout. */
+/**
+ * The timeout for one call. It is longer than etcd's own request timeout, so that etcd's error arrives first.
+ */
 const callMsMax = 20_000;
 
 const args = [
@@ -81,7 +83,7 @@ export class EtcdSide implements Side {
   private get http2(): ClientHttp2Session {
     if (this.session === null) {
       this.session = connect(this.etcd.url);
-      // A broken connection also fails the calls that use it.
+      // Ignore session errors here, because a broken connection also fails the calls that use it.
       this.session.on('error', () => {});
     }
     return this.session;

@@ -4,7 +4,10 @@ import { decodeWatchResponse, encodeWatchRequest } from '../../core/api/wire.ts'
 import { frameOf, Frames } from './grpc.ts';
 import type { WatchFeed } from './side.ts';
 
-/** How long to wait for etcd to deliver what detcd has delivered. etcd's sync loop runs every 100 ms. */
+/**
+ * How long to wait for etcd to deliver the watch events that detcd has already delivered. etcd catches up
+ * lagging watchers every 100 ms.
+ */
 const timeoutMs = 3000;
 
 /** A watch stream over gRPC. */
@@ -16,7 +19,7 @@ export class GrpcWatch implements WatchFeed {
 
   constructor(stream: ClientHttp2Stream) {
     this.stream = stream;
-    // A broken connection shows up as missing responses.
+    // Ignore stream errors here, because a broken connection shows up as missing responses.
     stream.on('error', () => {});
     stream.on('data', (chunk: Buffer) => {
       for (const message of this.frames.take(chunk)) this.received.push(decodeWatchResponse(message));

@@ -18,7 +18,10 @@ import { Timeline } from './timeline.ts';
 const timeoutNs = 20_000 * nsPerMs;
 const syncNs = 1000;
 const clientWindow = 1_000_000;
-/** Far from the lease ids that requests use. */
+/**
+ * This member's id. Added members get the following ids. All are far from the fixed lease ids that the
+ * test's requests use.
+ */
 const ownId = 0x1000n;
 const firstNewId = ownId + 1n;
 
@@ -96,7 +99,7 @@ export class MemberSide implements Side {
         respond: (id, response) => void this.responses.set(id, response),
         sendWatch: (stream, response) => this.feeds.get(stream)?.received.push(response),
         closeWatch: (stream) => void this.feeds.delete(stream),
-        // There are no peers.
+        // The cluster has only this member, so every call to a peer fails after 1 ms.
         callPeer: (_to, _call, token) =>
           this.timeline.at(this.timeline.nowNs + nsPerMs, () => this.member.onPeerResponse(token, null)),
         respondToPeer: nothing,

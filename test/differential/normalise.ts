@@ -10,7 +10,10 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import type { Names } from './names.ts';
 import { describeValue } from './steps.ts';
 
-/** Upper bound on the duration of a sequence. */
+/**
+ * An upper bound on the duration of a sequence of steps. A lease's remaining TTL may be this much below its
+ * granted TTL.
+ */
 const slackSeconds = 15;
 
 export function normalised(request: ClientRequest, response: ClientResponse, names: Names): string {
@@ -34,7 +37,9 @@ function maskNondeterminism(request: ClientRequest, response: ClientResponse, na
     case 'alarm':
       return { ...response.alarm, alarms: { unordered: response.alarm.alarms } };
     case 'hash_kv': {
-      // At a revision without keys, etcd hashes entries that compaction has not deleted yet.
+      // The hash is not comparable if the store holds generated lease ids, or if a compaction may still be
+      // deleting in the background. At a revision without keys, etcd also hashes entries that compaction has
+      // not deleted yet.
       const isNondeterministic = names.holdsChosenIds || names.removesInBackground;
       return isNondeterministic ? { ...response.hash_kv, hash: 'one of several' } : null;
     }

@@ -7,7 +7,7 @@ export interface Pair {
   readonly theirs: Side;
 }
 
-/** Creates the detcd side to match the given etcd side. */
+/** Creates a detcd server with the same member name and URLs as the given etcd server. */
 export type MakeOurs = (theirs: EtcdSide) => Side | Promise<Side>;
 
 function matchingMember({ self }: EtcdSide): Side {
@@ -15,7 +15,10 @@ function matchingMember({ self }: EtcdSide): Side {
   return new MemberSide(self);
 }
 
-/** Provides fresh pairs of sides. It starts the next etcd while the current one is in use. */
+/**
+ * Provides fresh pairs of servers to compare: one detcd and one real etcd. To save time, it starts the next
+ * etcd while the current one is in use.
+ */
 export class Pairs {
   private readonly makeOurs: MakeOurs;
   private next: Promise<EtcdSide> | null = null;
@@ -37,7 +40,7 @@ export class Pairs {
     }
   }
 
-  /** Stops the unused etcd. */
+  /** Stops the etcd that was started in advance and never used. */
   async close(): Promise<void> {
     const unused = await this.next?.catch(() => null);
     this.next = null;

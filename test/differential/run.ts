@@ -11,11 +11,14 @@ export interface DifferentialOptions {
   readonly stepsMax: number;
   /** Names of the profiles to run. Default: all. */
   readonly only?: readonly string[];
-  /** Default: a detcd member. */
+  /** Creates the server to compare with etcd. Default: an in-process detcd member. */
   readonly makeOurs?: MakeOurs;
 }
 
-/** Throws on the first undocumented difference. */
+/**
+ * Runs random request sequences against detcd and a real etcd. Throws on the first difference that is not a
+ * documented one.
+ */
 export async function runDifferential({
   seed,
   runs,

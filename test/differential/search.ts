@@ -1,4 +1,4 @@
-/** Searches for a sequence on which the two sides differ, and shrinks it. */
+/** Searches for a sequence of requests to which detcd and etcd respond differently, and shrinks it. */
 import * as fc from 'fast-check';
 import { Comparison, type Mismatch, type Tally } from './comparison.ts';
 import type { Pairs } from './pairs.ts';
@@ -20,7 +20,10 @@ interface Counterexample {
   readonly mismatch: Mismatch;
 }
 
-/** Compares on a fresh pair, so that the result depends only on the steps. */
+/**
+ * Runs the steps against a newly started detcd and etcd, so that the result depends only on the steps.
+ * Returns the first mismatch, or null.
+ */
 export async function compareFresh(
   pairs: Pairs,
   tally: Tally,

@@ -8,7 +8,10 @@ export interface Side {
   /** Resolves with the response, including etcd errors. Rejects on a transport failure or a crash. */
   call(request: ClientRequest, token?: ByteString): Promise<ClientResponse>;
   openWatch(token?: ByteString): WatchFeed;
-  /** Lets `ms` of this side's time pass. */
+  /**
+   * Waits for `ms` of this server's time, which is wall time for etcd and virtual time for a simulated
+   * member.
+   */
   pass(ms: number): Promise<void>;
   stop(): Promise<void>;
 }
@@ -22,5 +25,8 @@ export interface WatchFeed {
   close(): void;
 }
 
-/** Timing for both sides. A short election timeout lets a member become leader quickly. */
+/**
+ * The heartbeat interval and election timeout of both servers. They are short, so that a member becomes
+ * leader quickly.
+ */
 export const memberTimes = { heartbeatMs: 10, electionMs: 100 } as const;

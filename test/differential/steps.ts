@@ -7,7 +7,7 @@ import type { Symbolic } from './symbolic.ts';
  */
 export type Identity = 'anonymous' | 'forger' | { readonly user: string; readonly token: 'first' | 'last' };
 
-/** One action, performed on both sides. */
+/** One step of a test sequence: a call or a watch request that is sent to both detcd and etcd. */
 export type Step =
   | { readonly kind: 'call'; readonly as: Identity; readonly request: Symbolic<ClientRequest> }
   | { readonly kind: 'watch'; readonly as: Identity; readonly request: Symbolic<WatchRequest> };

@@ -35,7 +35,7 @@ export type Symbolic<T> = T extends number
           ? { readonly [Key in keyof T]: Symbolic<T[Key]> }
           : T;
 
-/** Resolves references for one side. */
+/** Resolves the placeholders in a request to one server's actual revisions and ids. */
 export interface Referents {
   revision(ref: RevisionRef): number;
   lease(ref: LeaseRef): bigint;

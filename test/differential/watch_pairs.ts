@@ -15,12 +15,18 @@ interface Pair {
   readonly theirs: WatchFeed;
 }
 
-/** Time for a new watcher to catch up: slightly more than one round of the sync loop. */
+/**
+ * The time for a new watcher to catch up on past events. It is slightly more than the 100 ms period of etcd's
+ * sync loop.
+ */
 const syncRoundMs = 120;
 /** How long to wait at the end of a sequence for unexpected extra responses from etcd. */
 const surplusMs = 10;
 
-/** One watch stream per identity on each side. The received responses are compared after every step. */
+/**
+ * Keeps one watch stream per caller identity on both detcd and etcd. The responses that they have received
+ * are compared after every step.
+ */
 export class WatchPairs {
   private readonly pairs = new Map<string, Pair>();
   private readonly ours: Side;
@@ -43,8 +49,8 @@ export class WatchPairs {
     await this.ours.pass(syncRoundMs);
     const mismatch = await this.compare();
     const silent = pair.ours.received.length <= before + 1;
-    // etcd may have to scan history without finding any events. It must finish that before the next
-    // compaction.
+    // If a watch starts in the past and has no events, there is no response to wait for while etcd scans its
+    // history. Sleep instead, so that the scan finishes before the next compaction.
     if (silent && ours.kind === 'create' && startsInThePast(ours.create)) await this.theirs.pass(syncRoundMs);
     return mismatch;
   }

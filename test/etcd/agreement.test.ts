@@ -29,7 +29,10 @@ function memberOf(number: number): Member {
 
 type Field = readonly [object: object, name: string, value: unknown];
 
-/** Each mutant changes one member. Its key is part of the expected message. */
+/**
+ * Ways to make one member's state differ from the others'. Each key is a substring of the violation message
+ * that is expected.
+ */
 const mutants: Readonly<Record<string, (number: number, by: number) => Field>> = {
   applied: (number, by) => {
     const member = memberOf(number);
@@ -69,7 +72,8 @@ describe('the convergence check', () => {
         else Object.defineProperty(object, name, own);
         expect(message).toContain(expected);
       }),
-      // Only three violations of each invariant are kept, and the hash check is an invariant.
+      // Run only three cases, because a run keeps at most three violations per invariant, and the hash
+      // comparison is one invariant.
       { numRuns: 3 },
     );
   });

@@ -62,7 +62,7 @@ describe('a clock', () => {
     expect(heartbeatsOf(file, leader, [from, to])).toEqual([]);
     const next = heartbeatsOf(file, leader, [to, Infinity])[0] ?? 0;
     const before = heartbeatsOf(file, leader, [0, from]).at(-1) ?? 0;
-    // A heartbeat may wait for a pending sync.
+    // Allow 5 ms of deviation, because a heartbeat may wait for a pending fsync.
     const late = next - to - (100_000_000 - (from - before));
     expect(Math.abs(late)).toBeLessThan(5_000_000);
     const sent = rows(file, 'send', (row) => {

@@ -23,7 +23,8 @@ describe('killing every member at any event', () => {
     // In an idle cluster the backend is synced with the last entry, but the log's newest commit index is not.
     cluster.run(4 * nsPerSecond);
     for (const member of cluster.members) cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
-    // So each member takes its first snapshot during the restart, beyond the commit index in its log.
+    // Allow snapshots again. Each member then takes its first snapshot during the restart, at an index beyond
+    // the commit index in its log.
     isDue.mockRestore();
     for (const member of cluster.members) cluster.injector.apply({ kind: 'restart', member });
     expect(run.close().info.verdict).toMatchObject({ passed: true, violations: [] });

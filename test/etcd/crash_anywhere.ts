@@ -7,7 +7,10 @@ import { openCluster } from './open_cluster.ts';
 export interface CrashPlan {
   readonly seed: number;
   readonly members: number;
-  /** For each element: all members lose power after this many more scheduler events. */
+  /**
+   * When to cut the power of all members. Each element is the number of scheduler events from the previous
+   * crash to the next.
+   */
   readonly events: readonly number[];
   readonly modes: readonly CrashMode[];
   /** The number of entries between snapshots. A small value makes snapshots and log compaction frequent. */

@@ -143,7 +143,7 @@ describe('the verdict on damaged disks', () => {
     cluster.injector.apply(lying(1));
     const { invariants } = cluster.world;
     const blamed = (): unknown => invariants.violations.map(({ members }) => members);
-    // The disk has not lied yet.
+    // The disk has not yet falsely acknowledged a sync, so a panic is not excused and counts as a violation.
     invariants.onPanic(1, 'made up');
     expect(blamed()).toEqual([[1]]);
     wait(500);
@@ -176,7 +176,10 @@ describe('the verdict on damaged disks', () => {
 });
 
 describe('in unrestricted mode', () => {
-  /** Three of five disks lie about syncs, and then all members lose power. */
+  /**
+   * Builds a run in which three of five disks acknowledge syncs without persisting the data, and then all
+   * members lose power.
+   */
   function lossOfMajority(): Bench & { readonly lostNs: number } {
     const bench = loaded(5);
     const { cluster, wait } = bench;
@@ -249,7 +252,8 @@ describe('in unrestricted mode', () => {
     cluster.injector.apply({ kind: 'diskWipe', member: 3 });
     expect(cluster.injector.apply(restart(3))).toBe(true);
     const disk = cluster.processes[2]?.disk as VirtualDisk;
-    // When the WAL is renamed, its directory is durable but the new name is not yet.
+    // Wait until the temporary WAL directory is renamed to `member/wal`. At that point its content is
+    // durable, but the new name is not yet.
     while (disk.list('member/wal').length === 0) wait(0.1);
     cluster.injector.apply(crash(3));
     expect(disk.list('').length).toBeGreaterThan(0);

@@ -143,7 +143,8 @@ describe('flipped bits', () => {
     expect(faultRows(file, 'bit rot').map(({ offset }) => offset)).toEqual(
       bits.map((bit) => Math.floor(bit / 8)),
     );
-    // One failure during the scenario, and another when the recovery phase restarts the member.
+    // The member fails to start twice: once during the scenario, and again when the recovery phase restarts
+    // it.
     const refusal = expect.stringMatching(/^n\d wal: \w+ in member\/wal\/.* at byte \d+: /);
     expect(failures(file)).toEqual([refusal, refusal]);
   });

@@ -44,8 +44,8 @@ const firstMembers = [1, 2, 3];
 const addLearner = 'beforeApplyOneConfChange';
 
 /**
- * These sites each need their own run. Members can be added only after a stable period, and the log is kept
- * for 30 s after a snapshot.
+ * The failpoints that each need a separate run, because reaching them takes long. Members can be added only
+ * after the cluster has been stable for a while, and the log is kept for 30 s after a snapshot.
  */
 const alone: readonly FailpointSite[] = [
   addLearner,
@@ -55,14 +55,14 @@ const alone: readonly FailpointSite[] = [
   'raftAfterApplySnap',
   'raftAfterWALRelease',
 ];
-/** Whether only some members reach the site, and only occasionally. */
+/** Whether only some members reach this failpoint, and only occasionally. */
 function isRare(site: FailpointSite): boolean {
   return /^compact|^defrag|Watch|Progress|Lease|LeaderSend/.test(site);
 }
 
 /**
- * Arms each site in turn, isolates a follower if the site needs a snapshot, and restarts the member that
- * crashes.
+ * Returns a scenario that enables each failpoint in turn and restarts the member that crashes at it. If the
+ * failpoint needs a snapshot, it first isolates a follower.
  */
 function armed(sites: readonly FailpointSite[]): EtcdScenario {
   return {
@@ -88,7 +88,8 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
           nemesis.isolate(victim);
           yield* nemesis.sleep(1500);
         }
-        // Arm a common site on one member only. Arm a rare site on all, because any of them may reach it.
+        // Enable a frequently reached failpoint on one member only. Enable a rare one on all members, because
+        // any of them may be the one to reach it.
         const armedOnes = isRare(site) ? firstMembers : [victim];
         for (const member of armedOnes) nemesis.failpoint(member, site);
         nemesis.heal();
@@ -104,8 +105,8 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
 }
 
 /**
- * These sites need a run of several minutes, or a client that reads nothing. See
- * test/server/failpoints.test.ts.
+ * The failpoints that are not tested here, because they need a run of several minutes or a client that never
+ * reads. test/server/failpoints.test.ts covers them.
  */
 const elsewhere: readonly FailpointSite[] = ['beforeCheckpointInLeaseRenew', 'beforeMoveVictims'];
 const reachable = failpointSites.filter((site) => !elsewhere.includes(site) && !alone.includes(site));

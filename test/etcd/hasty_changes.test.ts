@@ -4,7 +4,8 @@ import { ScriptRunner, wakeDelayNs } from '../../sim/world/script.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 
-// This guards the nemesis itself, which the replay of a fault schedule would bypass.
+// This tests the nemesis script directly. A regression test that replays a stored fault schedule would not
+// run the script.
 it('hasty-changes never sends the leader of two voters a request to remove itself', () => {
   const script = hastyChanges.nemesis;
   if (typeof script !== 'function') throw new Error('the scenario has no script');

@@ -480,7 +480,8 @@ describe('the invariants detect a latent bug', () => {
     expect(found(5, signIn)).toMatch(
       /^liveness: for 0.3 s, n1 has not responded to the authenticate of call/,
     );
-    // With constant auth changes the request legitimately starts over each time.
+    // If the auth revision keeps changing, the member legitimately restarts the request each time, so no
+    // violation is reported.
     let revision = 0;
     vi.spyOn(AuthStore.prototype, 'revision', 'get').mockImplementation(() => ++revision);
     expect(found(5, signIn)).toBe('');
@@ -798,8 +799,8 @@ describe('the invariants detect a latent bug', () => {
       *nemesis(nemesis) {
         yield* nemesis.sleep(3000);
         if (nemesis.leader() === 1) nemesis.sendAdmin('moveLeader', 2, 1);
-        // n1 applies the compaction 1.5 s after the others. It receives a snapshot when only they have
-        // finished.
+        // Make n1 apply the compaction 1.5 s after the other members. It then receives a snapshot at a time
+        // when they have finished compacting and it has not.
         yield* nemesis.sleep(500);
         nemesis.partitionOneWay([2, 3], [1], ['MsgApp']);
         yield* nemesis.sleep(2000);

@@ -8,7 +8,7 @@ import { clusterOf, etcd, type EtcdOptions, type EtcdScenario } from '../../sim/
 interface ClusterOptions extends EtcdOptions {
   readonly seed: string;
   readonly clients: number;
-  /** Without it, the clients wait for the test to start their scripts. */
+  /** The clients' workload. If omitted, the clients stay idle until the test starts a script on them. */
   readonly workload?: Workload;
   readonly bugs?: readonly BugId[];
 }
@@ -17,7 +17,8 @@ interface ClusterOptions extends EtcdOptions {
 export interface OpenCluster {
   readonly cluster: Cluster;
   /**
-   * Its fault phase has no duration, so `finish` and `close` begin the recovery phase at the current time.
+   * The run that contains the cluster. It has no fixed duration for faults, so `finish` and `close` begin the
+   * recovery phase at the current time.
    */
   readonly run: Run;
 }

@@ -1,6 +1,6 @@
 /**
- * Bugs that no history reveals, because all members share them or they only make a request fail. Each is
- * injected into a scenario that passes without it.
+ * Tests that bugs are caught even if the client history looks valid, because all members share the bug or it
+ * only makes a request fail. Each bug is injected into a scenario that passes without it.
  */
 import { afterEach, expect, it, vi } from 'vitest';
 import { errors } from '../../core/api/errors.ts';

@@ -7,7 +7,7 @@ import { etcd, withEtcdOptions } from '../../sim/services/etcd/service.ts';
 
 it('triggered faults are drawn from the seed and replayed like any other fault', () => {
   const calm = scenarioWith(function* () {
-    // All faults are triggered faults.
+    // The nemesis does nothing, so every fault in the run is a triggered fault.
   });
   const scenario = withEtcdOptions(calm, { triggeredFaults: true });
   const runs = ['1', '2', '3', '4'].map((seed) => runScenario({ scenario, seed }));

@@ -41,7 +41,7 @@ describe('the verdict', () => {
     );
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
     const unseen = Object.entries(cluster.world.invariants.checkCounts).filter(([, times]) => times === 0);
-    // No member restarts, and clients only read and write.
+    // These invariants are never evaluated, because no member restarts and the clients only read and write.
     expect(unseen.map(([name]) => name)).toEqual([
       'singleChanges',
       'syncedStart',
@@ -54,7 +54,10 @@ describe('the verdict', () => {
     ]);
   });
 
-  /** Corrupts a member's log without going through the fault atlas. */
+  /**
+   * Corrupts a member's WAL. It bypasses the fault atlas, which tracks disk damage, so the checkers do not
+   * expect the damage.
+   */
   function damageLog(cluster: Cluster, member: number): void {
     const log = cluster
       .disk(member)
@@ -113,7 +116,8 @@ describe('the verdict', () => {
     });
     expect(infos.filter(({ verdict }) => verdict.passed)).toEqual([]);
     for (const { verdict } of infos) {
-      // Violations of the history can share an operation. Each of the others has its own trace event.
+      // Each violation that blames no operation must have its own trace event as evidence. Violations that
+      // blame operations are excluded, because several may blame the same one.
       const marked = verdict.violations
         .filter(({ operations }) => operations.length === 0)
         .flatMap(({ evidence }) => evidence);

@@ -68,12 +68,15 @@ const systems: Readonly<Record<string, System>> = {
   },
 };
 
-/** A running system. Its queries cover the trace events of the last window, which `advance` ends. */
+/**
+ * Runs a system and lets a test observe it. Each call to `advance` runs it for a period (the window), and the
+ * query methods look only at the trace events of the latest window.
+ */
 class Probe {
   readonly system: System;
   readonly run: Run;
   readonly nemesis: Nemesis;
-  /** The leader, if there is one. */
+  /** The machine that faults are injected on. It is the leader, if the system has one. */
   readonly victim: number;
   readonly name: string;
   readonly peer: number;
@@ -141,7 +144,7 @@ class Probe {
   }
 }
 
-/** Long enough for the messages and syncs that were in flight. */
+/** The time to wait after a fault, so that messages and syncs that were already in flight can finish. */
 const drainMs = 30;
 
 type Row = (probe: Probe, nemesis: Nemesis, name: string) => void;
@@ -303,7 +306,8 @@ describe.each(Object.entries(systems))('on %s', (_, system) => {
     expect(Object.keys(rows), 'every generic fault needs a row').toContain(kind);
     const probe = new Probe(system);
     try {
-      // The control: without a fault, everything that a row expects to stop is happening.
+      // As a control, check that timers fire, messages arrive and syncs complete before the fault is
+      // injected.
       expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
       rows[kind](probe, probe.nemesis, probe.name);
       expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);

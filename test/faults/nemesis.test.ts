@@ -49,7 +49,10 @@ const requestFor = (given: Scenario, seed = 1) => ({
   seed: String(seed),
 });
 
-/** n1 to n3 are 1 to 3, app is 4 and 5, oven is 6 and 7, spare is 8 and 9, and c1 is 10. */
+/**
+ * Opens a run with several groups of machines. The endpoint numbers are 1 to 3 for etcd, 4 and 5 for `app`, 6
+ * and 7 for `oven`, 8 and 9 for `spare`, and 10 for the client.
+ */
 function openMixed(primary = 'etcd') {
   const machines = { etcd: etcd(), app: callback(() => ({}), { count: 2 }), oven: ovens, spare: ovens };
   const run = openRun({ ...requestFor({ machines, primary, clients: 1 }), faultSchedule: [] });

@@ -163,7 +163,8 @@ it('etcd() rejects the world of another copy of detcd', () => {
   const service = etcd();
   const foreign: typeof service = {
     ...service,
-    // It has the same fields, but is no instance of this copy's class.
+    // Simulate a second installed copy of detcd: this `world` has the same fields, but is not an instance of
+    // this copy's class.
     create: (context) => service.create({ ...context, world: Object.assign({}, context.world) }),
   };
   expect(() => openRun(requestFor({ machines: { foreign } }))).toThrow('a different copy of detcd');

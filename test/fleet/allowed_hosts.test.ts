@@ -14,7 +14,8 @@ async function request(url: string, host: string) {
 }
 
 async function startDashboard(address: string, allowed: string[]): Promise<number> {
-  // Neither static files nor rejected requests use the database.
+  // Pass a dummy database, because these tests only make requests for static files or requests that are
+  // rejected.
   const server = await serveReport({} as Database, address, allowed);
   onTestFinished(() => void server.close());
   return (server.address() as AddressInfo).port;

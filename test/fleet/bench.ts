@@ -20,8 +20,8 @@ const queryNumber = async (query: string): Promise<number> =>
   (await observer.sql<{ n: number }>(`select (${query})::bigint as n`))[0]?.n ?? 0;
 
 /**
- * A stub for `swarm`. Its reported times give batches of 100 seeds, and it returns fast enough that the
- * database is the bottleneck.
+ * A stub for `swarm` that simulates nothing. The run times that it reports make the workers choose batches of
+ * 100 seeds. It returns fast enough that the database is the bottleneck.
  */
 async function swarm(args: readonly string[]) {
   const [from = 0, length = 0] = args.slice(-2).map((flag) => Number(flag.split('=')[1]));

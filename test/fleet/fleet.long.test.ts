@@ -65,7 +65,9 @@ it('works in a folder without a server, and the dashboard is read-only', async (
     code: 1,
     out: expect.stringContaining('10 of 10 seeds'),
   });
-  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain('SAME');
+  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain(
+    'identical to site/failures/1.detcd',
+  );
   expect(detcdIn(folder, 'fleet', 'close', '1').out).toBe('failure 1 is closed\n');
   const dashboard = started(folder, 'report', '--listen', '0', '--allow-host', 'a.example,b.example');
   const [url] = await vi.waitUntil(() => /http\S+/.exec(dashboard.output), 60_000);
@@ -178,7 +180,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     submitted('calm-days', '--duration=1s', '--seeds=1', '--build=.');
     await work();
     expect((await reportOf(db)).failures).toMatchObject([{ closedBy: null }]);
-    // A revert: the same tarball as the first.
+    // Commit a revert, which builds to the same tarball as the first commit.
     commit('fixed', 10);
     await work();
     expect(notifications).toMatchObject([
@@ -213,7 +215,8 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const folder = project({});
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
-      join(root, 'dist/test/mutants/main.js'),
+      join(root, 'tools/run.mjs'),
+      'test/mutants/main.ts',
       'storage/wal',
       '--sample=4',
       '--pack',

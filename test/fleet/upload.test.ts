@@ -20,7 +20,10 @@ function pack(ref: string, include: string[] = []) {
   return workspace.pack(ref, include);
 }
 
-/** Unlike `npm pack`, this omits nothing. */
+/**
+ * Creates a package tarball with exactly these files, plus a symlink. Unlike `npm pack`, it filters out
+ * nothing.
+ */
 function createTarball(files: Record<string, string>): string {
   const cwd = project({});
   write(join(cwd, 'package'), files);
@@ -89,7 +92,8 @@ it('submit lists the files, and --include adds excluded and ignored ones', () =>
     ...withContent('.env .env.test fixture.txt', 'present'),
     'package.json': manifest(),
     '.gitignore': 'fixture.txt',
-    // Throwing ends the command in its trial run, before it creates a database.
+    // The scenario throws which files it can see. That ends the command during its trial run, before it
+    // creates a database.
     'mine.cjs': `throw new Error(['.env', '.env.test', 'fixture.txt'].map(require('fs').existsSync).join());`,
   });
   const include = ['--include=.env.test', '--include=./fixture.txt'];

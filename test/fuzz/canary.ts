@@ -50,7 +50,10 @@ export type CanaryEvent =
       readonly machineMs: number;
       readonly fromMs: number;
     }
-  /** Only errors for several seconds: rejections ('refused') or timeouts ('silence'). */
+  /**
+   * For several seconds, every request has failed, either with a rejection ('refused') or with a timeout
+   * ('silence').
+   */
   | {
       readonly kind: 'refused' | 'silence';
       readonly text: string;
@@ -68,9 +71,9 @@ export type CanaryEvent =
 
 const periodMs = 100;
 const keys = 200;
-/** Longer than the member's own request timeout. */
+/** The timeout for one call. It is longer than the member's own request timeout. */
 const callMsMax = 15_000;
-/** Shorter delays are not reported. */
+/** A response that is delayed by more than this is reported as late. */
 const lateMs = 500;
 const refusedMsMax = 8000;
 const beatMs = 10;
@@ -221,7 +224,8 @@ async function timeCall(what: string, { member }: CanaryLink, work: Promise<unkn
     const isRejection = failure.code !== undefined && !silence.has(failure.code);
     const streakMs = Date.now() - errorStreak.fromMs;
     if (streakMs > refusedMsMax) {
-      // Members that are starved of CPU half the time keep electing new leaders.
+      // Do not blame the cluster if the machine was too busy for more than half of this time. Members that
+      // are starved of CPU keep electing new leaders.
       const isStarved = pauses.soFarMs() - errorStreak.machineMs > streakMs / 2;
       const text = `${what} at ${member.name}: ${failure.message}${isStarved ? ' (the machine is too busy)' : ''}`;
       report({ kind: isRejection || isStarved ? 'refused' : 'silence', text, fromMs: errorStreak.fromMs });
@@ -239,7 +243,8 @@ async function put(link: CanaryLink, key: string, value: string): Promise<boolea
     link.call('put', { key: fromText(key), value: fromText(value) }),
   );
   if (isWritten) await Promise.all(observed.map(([each, event]) => timeCall('watch', each, event)));
-  // An attack may have raised an alarm, which is a valid request. Disarm it.
+  // The put may have failed because a fuzzed input raised an alarm, which is a valid request. Disarm any
+  // alarms.
   else await endAlarms(link).catch(() => undefined);
   return isWritten;
 }

@@ -50,8 +50,8 @@ const waitMsMax = 1000;
 const electionMsMax = 10_000;
 
 /**
- * Valid requests that would rightly make the cluster unusable. Enabling auth locks out the canary, and
- * membership changes can lose quorum.
+ * Valid requests that the fuzzer does not send, because they would legitimately make the cluster unusable.
+ * Enabling auth locks out the well-behaved client (the canary), and membership changes can lose quorum.
  */
 const disruptiveKinds: readonly AnyKind[] = ['auth_enable', 'member_add', 'member_remove', 'member_update'];
 const kinds: readonly AnyKind[] = [...requestKinds, 'watch' as const, 'snapshot' as const].filter(
@@ -84,7 +84,7 @@ const Frame = {
   windowUpdate: 8,
   continuation: 9,
 } as const;
-/** END_STREAM and ACK are the same bit. */
+/** The HTTP/2 flag END_STREAM. The same bit means ACK in SETTINGS and PING frames. */
 const last = 0x01;
 const endHeaders = 0x04;
 const frameBytesMax = 16_384;
@@ -420,7 +420,10 @@ function largeResponseRequest(random: RandomStream): Buffer {
   }
 }
 
-/** Uses the JSON gateway or gRPC. Half of the gRPC clients never open their flow-control window. */
+/**
+ * Encodes a valid call, randomly for the JSON gateway or for gRPC. Half of the gRPC calls never open their
+ * flow-control window, so the member cannot send a large response.
+ */
 function validCall<Request>(
   random: RandomStream,
   rpc: Pick<Rpc<Request, never>, 'grpcPath' | 'httpPaths' | 'request'>,
@@ -517,7 +520,7 @@ function raftMessage(random: RandomStream, ids: ClusterIds): Uint8Array {
     random.chance(1, 4)
       ? random.pick([2n ** 31n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 63n, 2n ** 64n - 1n])
       : BigInt(random.below(40));
-  // Favour proposals, which have no term and can reach the log.
+  // Generate proposals more often, because they carry no term and so can reach the Raft log.
   const isProposal = random.chance(1, 3);
   writer.varint(1, isProposal ? MessageType.prop : random.below(random.chance(1, 6) ? 200 : 24));
   writer.uint64(2, BigInt(`0x${random.pick(ids.members)}`));

@@ -25,7 +25,7 @@ import type { ReadResult } from './reader.ts';
 
 const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 
-/** CPU time, not wall time. */
+/** The limit on the CPU time (not wall time) that a command may spend on one file. */
 const cpuMsMax = 10_000;
 const residentBytesMax = 1.5 * 2 ** 30;
 /** The reader process restarts after this many files, so that its memory use reflects recent inputs. */
@@ -142,8 +142,8 @@ export const readers = {
 } as const satisfies Readonly<Record<string, Reader>>;
 
 /**
- * Also starts a standalone server on the directory. That needs its own process, so only one file in ten is
- * tried, chosen by size.
+ * Returns the command line that starts a standalone server on the fuzzed data directory. A server needs its
+ * own process, so this is done for only one file in ten, selected by the file's size.
  */
 function servedAlone(path: string, directory: string): readonly (readonly string[])[] {
   if (statSync(path).size % 10 !== 0) return [];
@@ -271,8 +271,8 @@ export class ReaderProcess {
   }
 
   /**
-   * Runs all commands for the file, or one chosen by its length. Returns a description of the first problem,
-   * or null.
+   * Runs the commands that read this kind of file: all of them, or just one, selected by the file's length.
+   * Returns a description of the first problem, or null.
    */
   async check(kind: FileKind, bytes: Buffer, which: 'one' | 'all'): Promise<string | null> {
     const path = join(this.samples.folder, `input.${kind}`);
@@ -329,7 +329,10 @@ export class ReaderProcess {
   }
 }
 
-/** A valid trace may take long to replay, so a replay timeout counts as a pass. */
+/**
+ * The passing result that replaces a replay's timeout. Even a valid trace may take long to replay, so that is
+ * not a failure.
+ */
 const noResult: ReadResult = { code: 0, thrown: null, output: '' };
 
 function findProblem(result: ReadResult | string): string | null {

@@ -2,11 +2,11 @@
 import type { ClusterMember } from '../serve/server/cluster.ts';
 
 export const largeStore = {
-  /** Prefix of one key with four revisions of 1.4 MB. */
+  /** The prefix of one key that has four revisions of 1.4 MB each. */
   largeValues: 'large/',
   /** Prefix of 5,000 small keys. */
   smallValues: 'small/',
-  /** Holds four values of 1 MB. */
+  /** The URL path of a v2 directory that holds four values of 1 MB each. */
   v2Directory: '/v2/keys/large',
 };
 

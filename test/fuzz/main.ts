@@ -41,11 +41,11 @@ const found = 'runs/fuzz';
 const width = 16;
 /** The number of suspect inputs to retry after a failure. */
 const suspectsMax = 64;
-/** The final checks run at least this often. */
+/** The maximum length of a round, which attacks one cluster and ends with the final checks. */
 const roundMsMax = 5 * 60 * 1000;
 
 interface FuzzOptions {
-  /** Null uses each entry point's default. */
+  /** The number of members in the target cluster, or null to use each entry point's default. */
   readonly members: number | null;
   readonly seed: string;
 }
@@ -61,9 +61,9 @@ let inconclusiveRounds = 0;
 const reported = new Set<string>();
 
 function isNew(what: string): boolean {
-  const known = what.replace(/\d+/g, '').slice(0, 400);
-  const isFirst = !reported.has(known);
-  reported.add(known);
+  const pattern = what.replace(/\d+/g, '').slice(0, 400);
+  const isFirst = !reported.has(pattern);
+  reported.add(pattern);
   return isFirst;
 }
 
@@ -92,8 +92,8 @@ const endingOf = (path: string): string => extname(path).slice(1);
 
 /** An input file's extension names its entry point. */
 function entryPointOf(path: string): EntryPointName {
-  const entryPoint = endingOf(path);
-  if (Object.hasOwn(entryPoints, entryPoint)) return entryPoint as EntryPointName;
+  const extension = endingOf(path);
+  if (Object.hasOwn(entryPoints, extension)) return extension as EntryPointName;
   throw new TypeError(`${path}: expected an entry point or an input file, such as 7-123.frames`);
 }
 
@@ -120,7 +120,10 @@ async function attackAll(target: Target, next: () => Attack | null): Promise<num
   return count;
 }
 
-/** Attacks one cluster. `begun` holds the last input number of each entry point. */
+/**
+ * Runs one round: starts a cluster and attacks it for `ms`. `begun` holds the number of the last input sent
+ * to each entry point, so that the next round continues from there.
+ */
 async function round(
   names: readonly EntryPointName[],
   choice: FuzzOptions,
@@ -243,7 +246,8 @@ async function fuzz(
   const rounds = Math.ceil(ms / roundMsMax);
   const begun: Record<string, number> = {};
   for (let left = rounds; left > 0; left--) {
-    // `large` gets its own cluster, because the other inputs delete keys, compact history and raise alarms.
+    // The `large` inputs read a large store, so they get their own cluster. The other inputs would delete its
+    // keys, compact its history and raise alarms.
     const shared = [1, 3].map((members) =>
       names.filter((name) => name !== 'large' && entryPoints[name].members === members),
     );

@@ -35,7 +35,10 @@ export interface Failure {
 
 const firstPort = 24_790;
 const portsApart = 10;
-/** How long a finished input stays a suspect: enough for replication plus one canary step. */
+/**
+ * How long after an input has finished it can still be blamed for a failure. That allows for replication,
+ * plus one request of the well-behaved client (the canary).
+ */
 const suspectForMs = 600;
 /** The timeout for the final cleanup. Compaction is incremental and can take long. */
 const cleaningMsMax = 120_000;
@@ -48,7 +51,7 @@ interface Sent extends Attack {
 
 const snapshotCount = 2000;
 const served = ['--enable-v2', `--snapshot-count=${snapshotCount}`, '--log-level=error'];
-/** The canary's key range. */
+/** The key range of the canary, a well-behaved client whose latency is monitored during the attacks. */
 const canaryPrefix = 'canary/';
 const canaryRangeEnd = 'canary0';
 
@@ -57,7 +60,10 @@ type CanaryEnd = Extract<CanaryEvent, { readonly kind: 'end' }>;
 
 export class Target {
   readonly failures: Failure[] = [];
-  /** Set if valid requests, such as an alarm, made the cluster unusable. The round is then inconclusive. */
+  /**
+   * If valid requests, such as raising an alarm, made the cluster unusable, this holds the reason. The
+   * fuzzing round is then inconclusive instead of failed.
+   */
   spent: string | null = null;
   readonly ids: ClusterIds;
   private readonly cluster: Cluster;
@@ -140,7 +146,10 @@ export class Target {
     sent.endedMs = Date.now();
   }
 
-  /** Resolves when a canary step that starts after this call succeeds, or the target is broken. */
+  /**
+   * Resolves once the cluster has served a request that the well-behaved client (the canary) started after
+   * this call, or once the cluster is known to be broken.
+   */
   async settled(): Promise<void> {
     for (const now = Date.now(); this.aliveMs <= now && !this.isBroken;) await pause(20);
   }
@@ -235,12 +244,15 @@ export class Target {
     return after.map((bytes, i) => bytes - (this.heapBefore[i] as number));
   }
 
-  /** A member retains its latest log entries and v2 events. Write many small ones to evict the large ones. */
+  /**
+   * Frees the memory held by fuzzed v2 keys and log entries. It deletes the v2 keys, and then makes many
+   * small writes, because a member retains its latest log entries and v2 events.
+   */
   private async forgetV2AndLog(url: string): Promise<void> {
     const root = (await (await fetch(`${url}/v2/keys/`)).json()) as {
       readonly node?: { readonly nodes?: readonly { readonly key: string }[] };
     };
-    // Listings omit the hidden directory that the v2 inputs write to.
+    // Also delete `/_d`, a hidden directory that the v2 inputs write to and that listings omit.
     for (const { key } of [...(root.node?.nodes ?? []), { key: '/_d' }]) {
       const path = encodeURIComponent(key.slice(1));
       await (await fetch(`${url}/v2/keys/${path}?recursive=true`, { method: 'DELETE' })).text();
@@ -292,8 +304,8 @@ const prefaceBytes = 24;
 const headersFrame = 1;
 
 /**
- * Counts the HEADERS frames that have `flag` set. That is the calls started in a request (0), or the calls
- * ended in a response (END_STREAM).
+ * Counts the HTTP/2 HEADERS frames in `bytes` that have `flag` set. With flag 0, that is the number of calls
+ * that a request starts. With END_STREAM, it is the number of calls that a response ends.
  */
 function countHeaders(bytes: Buffer, start: number, flag: number): number {
   let count = 0;
@@ -337,12 +349,15 @@ async function canaryKeys(member: ClusterMember): Promise<ReadonlyMap<string, st
 /** A connection that is idle for this long is considered finished. */
 const quietMs = 150;
 const connectionMsMax = 2000;
-/** Fits in the initial HTTP/2 window and in a socket buffer. */
+/**
+ * The size of the pieces in which an input is sent. One piece fits in the initial HTTP/2 window and in a
+ * socket buffer.
+ */
 const pieceBytes = 48 * 1024;
 
 /**
- * Sends the bytes to a port and drains the response. The packet split depends only on the length, so a saved
- * input replays exactly.
+ * Sends the bytes to a port and reads the whole response. How the bytes are split into packets depends only
+ * on their length, so a saved input replays exactly.
  */
 function sendRaw(port: number, bytes: Buffer): Promise<void> {
   return new Promise((resolve) => {
@@ -355,7 +370,8 @@ function sendRaw(port: number, bytes: Buffer): Promise<void> {
       clearTimeout(timer);
       resolve();
     });
-    // Frames split across packets may be missed. The idle timeout covers that case.
+    // For HTTP/2, close the connection once every call has ended. The count may miss a frame that is split
+    // across packets, in which case the idle timeout closes the connection.
     let calls = bytes.subarray(0, 3).toString() === 'PRI' ? countHeaders(bytes, prefaceBytes, 0) : Infinity;
     socket.on('data', (piece) => {
       calls -= countHeaders(piece, 0, 1);

@@ -43,7 +43,7 @@ describe.each([
     expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
       'always/early': 'violated',
       'eventually/late': 'passed',
-      // The workload is empty, so the model has nothing to decide.
+      // The workload makes no calls, so the linearizability check is inconclusive.
       'history/linearizability': 'unknown',
       'scenario/check': 'passed',
     });

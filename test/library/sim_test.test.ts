@@ -7,7 +7,7 @@ import { corpusPath, runSimTest, type SimTestOptions } from '../../sim/api/sim_t
 import { simTest } from '../../sim/api/vitest.ts';
 import { callback, type Scenario, scenario } from '../../sim/api/library.ts';
 
-/** The seeds that were run, without immediate repetitions. */
+/** The seeds that were run, in order. A seed that is run twice in a row is listed once. */
 const started: string[] = [];
 
 /** Fails at seeds whose last digit is 3. */

@@ -1,4 +1,7 @@
-/** Two unrelated bugs whose messages differ only in a number and in parentheses are never confused. */
+/**
+ * Tests that detcd never confuses two unrelated bugs, even if their error messages differ only in a number
+ * and in a parenthesized remark.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';

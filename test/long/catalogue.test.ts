@@ -4,7 +4,11 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testSeed } from '../seed.ts';
 
-/** Runs continue past `least` only while a goal is unreached. `most` is high so that any first seed will do. */
+/**
+ * The number of seeds to run per scenario. After `least` seeds, the test continues only while one of the
+ * scenario's goals is unreached. `most` is high enough that all goals are reached whichever seed the test
+ * starts from.
+ */
 const seeds = { least: 8, most: 300 };
 
 function describeFailure({ scenario, seed, verdict }: RunInfo): string {

@@ -13,7 +13,7 @@ it.each(multiraftScenarios)(
       { length: runs(1, 12) },
       (_, i) => runScenario({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
     );
-    // Random faults do not always produce write skew. These do.
+    // Random faults do not always produce write skew, so also run a stored fault schedule that does.
     if (scenario.name === 'multiraft-write-skew')
       infos.push(runScenario(withStoredFaults({ scenario, seed: '1', durationMs: 3000 })).info);
     expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);

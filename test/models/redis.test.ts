@@ -14,8 +14,8 @@ function scenarioNamed(name: string): ModelScenario {
 }
 
 /**
- * Runs seeds 1 to `seeds`, which must all pass. Returns the number of acknowledged writes whose loss Redis
- * allows.
+ * Runs seeds 1 to `seeds`, which must all pass. Returns the number of acknowledged writes that were lost,
+ * which Redis's guarantees allow.
  */
 function lostIn(name: string, seeds: number, durationMs?: number): number {
   let lost = 0;
@@ -64,8 +64,8 @@ describe('Redis with Sentinel', () => {
   });
 
   it('keeps writes synced before the response when all machines lose power', () => {
-    // The failover occasionally loses writes that the first primary had not replicated. That does not fail a
-    // run.
+    // Allow a few lost writes. A failover can still lose writes that the old primary had not replicated, and
+    // that does not fail a run.
     expect(lostIn('redis-fsync-always', runs(1, 100))).toBeLessThan(runs(1, 100));
   });
 

@@ -44,7 +44,10 @@ type Flags = Record<'sample' | 'runs' | 'tries' | 'jobs', number> & {
 
 const runMsMax = 60_000;
 
-/** Runs one mutant in its own process, because runs share caches that another mutant must not see. */
+/**
+ * Executes the runs of one mutant in a separate process. Runs share caches, so one mutant must not run in the
+ * same process as another.
+ */
 class Runner {
   private readonly child: ChildProcess;
 
@@ -90,7 +93,7 @@ function firstRuns(count: number, prefix?: string): Run[] {
   }));
 }
 
-/** `unseen` means that a run diverged but no check failed. */
+/** The possible results for a mutant. `unseen` means that it changed a run's trace, but no check failed. */
 const outcomes = ['found', 'unseen', 'no difference', 'never reached', 'not found'] as const;
 type MutantOutcome = (typeof outcomes)[number];
 
@@ -160,7 +163,8 @@ async function trySample(
     );
   await inParallel(drawn, campaign.jobs, async (mutant, id) => {
     const sure = survey.filter(({ surely }) => surely.includes(id));
-    // Sample evenly, from the runs that hit the mutant most to those that hit it least.
+    // Choose `tries` of the runs that reach the mutant, spread evenly from those that reach it most often to
+    // those that reach it least often.
     const affected = (sure.length > 0 ? sure : survey)
       .filter(({ times }) => times.has(id))
       .sort((a, b) => (b.times.get(id) ?? 0) - (a.times.get(id) ?? 0));

@@ -29,7 +29,7 @@ export const mutatedDirectories = [
 
 export interface Mutant {
   readonly name: string;
-  /** Relative to the repository root. */
+  /** The path of the mutated file, relative to the repository root. */
   readonly file: string;
   readonly original: string;
   readonly mutated: string;

@@ -21,7 +21,7 @@ export interface MutantRunResult {
   readonly surely: readonly number[];
 }
 
-/** Mutants reached during module loading count for every run. */
+/** The hit counts of mutants that were reached while the modules loaded. They count for every run. */
 const atStart = structuredClone(counts);
 
 process.on('message', ({ scenario, seed }: Run) => {

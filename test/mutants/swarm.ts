@@ -1,6 +1,6 @@
 /**
- * `detcd swarm` and its worker thread with the mutant switch loaded. A fleet needs nothing else from a mutant
- * build.
+ * The entry point of a mutated build for `detcd fleet`. It provides `detcd swarm` and its worker thread,
+ * which is all that a fleet needs, with the mutant switch loaded.
  */
 import './switch.ts';
 import { isMainThread } from 'node:worker_threads';

@@ -1,8 +1,9 @@
 /** The runtime switch that selects the active mutant. It must be loaded before any mutated module. */
 
 /**
- * Per mutant, how often the current run reached it, how often it might have differed, and how often it
- * certainly did.
+ * Counters by mutant id, for the current run: how often the mutated code was reached, how often the mutant
+ * might have behaved differently from the original (`differed`), and how often it certainly would have
+ * (`surely`).
  */
 export const counts = {
   reached: new Map<number, number>(),
@@ -17,7 +18,10 @@ function count(counted: Map<number, number>, id: number): void {
 }
 
 const mutation = {
-  /** For code with side effects, where only one version can be run. */
+  /**
+   * Returns whether this mutant is active. It is used for code with side effects, where only one of the two
+   * versions can be run.
+   */
   isOn(id: number): boolean {
     count(counts.reached, id);
     count(counts.differed, id);
@@ -25,7 +29,8 @@ const mutation = {
   },
 
   /**
-   * For a condition with side effects that the mutant replaces with a constant. Counts when the two differ.
+   * Returns the original value of a condition, and counts when it differs from the constant that the mutant
+   * would replace it with. It is used for conditions with side effects.
    */
   compare(id: number, original: unknown, constant: boolean): unknown {
     if (Boolean(original) !== constant) count(counts.surely, id);

@@ -33,7 +33,7 @@ import { testSeed } from '../seed.ts';
 
 // --- Generating requests
 
-/** Excluded, because they would break the cluster or lock the test out. */
+/** The request kinds that are never sent, because they would break the cluster or lock the test out. */
 const excludedKinds: ReadonlySet<string> = new Set([
   'member_add',
   'member_remove',
@@ -66,7 +66,10 @@ const plain = (_name: string, value: unknown): unknown => (typeof value === 'big
 /** Alarms block writes, so they are disarmed after at most this many requests. */
 const alarmedRequests = 20;
 
-/** The caller may update `options` between requests, for example to track the store's revision. */
+/**
+ * Generates an endless series of random requests. The caller may update `options` between requests, for
+ * example to track the store's revision.
+ */
 function* requests(random: RandomStream, options: AnyRequestOptions): Generator<GeneratedRequest, never> {
   const raised: AlarmRequest[] = [];
   for (let i = 1; ; i++) {
@@ -112,10 +115,13 @@ function crashesEtcd34(request: ClientRequest | null): boolean {
 
 /** Requests whose responses are specific to the member, such as addresses and sizes. */
 const memberSpecificKinds: ReadonlySet<string> = new Set(['member_list', 'status', 'hash']);
-/** Long enough that no lease expires during the test. */
+/** The minimum TTL of granted leases, long enough that none expires during the test. */
 const ttlSecondsMin = 1000;
 
-/** Matches a present but empty `range_end` in a range or a comparison. */
+/**
+ * Matches, in a request's hex encoding, a `range_end` field that is present but empty, in a range or a
+ * comparison.
+ */
 const emptyEnd = /1200|820400/;
 
 /**
@@ -142,7 +148,7 @@ async function responseTo(session: GrpcSession, kind: RequestKind, bytes: Uint8A
   if (status !== 0) return status === 13 ? 'unreadable' : `${status} ${message}`;
   return JSON.stringify(decodeResponse(kind, body), (name, value: unknown) => {
     if (name === 'header') return { revision: (value as { readonly revision: number }).revision };
-    // Go's map order is random.
+    // Sort the alarms, because etcd lists them in the random order of a Go map.
     if (name === 'alarms')
       return (value as readonly unknown[]).map((each) => JSON.stringify(each, plain)).toSorted();
     return name === 'TTL' ? 'seconds' : plain(name, value);
@@ -364,7 +370,7 @@ describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
       const checker = new AgreementChecker(members);
       for (const [via, url] of ['http://[fe80::1%25eth0]:2380', 'http://n4:99999', 'unix://n4:1'].entries()) {
         const add = { peerURLs: [text(url)], isLearner: true };
-        // Members must have been connected for five seconds.
+        // Retry, because etcd adds a member only after all members have been connected for five seconds.
         const added = await eventually(url, async () => {
           const response = await checker.call(via, { kind: 'member_add', member_add: add });
           return typeof response === 'string' ? Promise.reject(new Error(response)) : response;

@@ -30,8 +30,8 @@ const compareVersion = (key: string): TxnRequest['compare'] => [
 ];
 
 /**
- * Requests by the key that they write if applied. alice can write but not read [w, x). Lease 7 is attached to
- * a key outside that range.
+ * The requests to test, each named after the key that it writes if it is applied. The user alice can write
+ * but not read the range [w, x). Lease 7 is attached to a key outside that range.
  */
 const requests: Readonly<Record<string, RequestOp>> = {
   w1: put('w1'),

@@ -168,7 +168,8 @@ function folderFor(path: string): string {
       write(folder, { 'package.json': '{}' });
       cpSync(tarball(), join(folder, basename(tarball())));
     } else if (read(path).includes(' node_modules/detcd/')) {
-      // The reader runs such a command in the project's root, but this folder is one level below it.
+      // The document's commands refer to `node_modules/detcd/` in the project's root. This folder is one
+      // level below the root, so link `node_modules` into it.
       symlinkSync(join(equipped(), 'node_modules'), join(folder, 'node_modules'));
     }
     return folder;
@@ -298,7 +299,10 @@ const toFollow = documents.filter(
     blocksOf(path).some(({ language }) => language !== 'text'),
 );
 
-/** The documents of a group share the clone or etcd's ports, so they run one after another. */
+/**
+ * Groups of documents that must run one after another, because they share the cloned repository or etcd's
+ * ports.
+ */
 const inTurn = [inClone, toFollow.filter(serves)];
 
 for (const group of inTurn)
@@ -313,7 +317,7 @@ const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it t
 
 it.runIf(hasEtcd && hasPostgres && hasChromium).concurrent('the benchmark scripts run', async () => {
   const [first, ...others] = commandsOf('sh', scripts) as [Command, ...Command[]];
-  // The first script rebuilds stale output, which two processes must not do at once.
+  // Run the first script alone, because it rebuilds stale output, which two processes must not do at once.
   await runCommand(first, root, []);
   const rest = async (): Promise<void> => {
     for (const command of others) await runCommand(command, root, []);

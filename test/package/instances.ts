@@ -6,7 +6,10 @@
 
 const peer = 'http://127.0.0.1:22480';
 
-/** By document. The commands run in the document's folder, after its blocks. */
+/**
+ * The extra commands for each document, by its path. They run in that document's working folder, after its
+ * code blocks.
+ */
 export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
 DETCD_UPDATE=1 npm test -- test/etcd/corpus.test.ts
@@ -62,7 +65,7 @@ etcdctl --endpoints 127.0.0.1:22579 snapshot save saved.db
 etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,
 };
 
-/** These run in this checkout, where the tests are already compiled. */
+/** The npm scripts that the docs mention. They run in this checkout, where the tests are already compiled. */
 export const scripts = `
 npm run bench -- checkers  # until linearizability: .* ms
 npm run bench -- porcupine  # until Porcupine
@@ -75,7 +78,7 @@ node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
 npm run mutants -- --sample 1 --seed 2 --runs 1 --tries 1
 npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
 
-/** This one mostly waits, so it runs concurrently with the others. */
+/** A script that spends most of its time waiting, so it runs concurrently with the other scripts. */
 export const waitingScript = 'npm run bench:fleet -- 2';
 
 /** The inline commands that are not run, each with the reason. */

@@ -100,7 +100,10 @@ simTest('an invoice is charged once', {
 });
 `;
 
-/** The leader charges an invoice and then records that. A fault between the two makes the next leader repeat it. */
+/**
+ * The source of a worker program with a bug. The elected leader charges an invoice and then records the
+ * charge. A fault between the two steps makes the next leader charge it again.
+ */
 const invoiceWorker = `import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

@@ -17,8 +17,8 @@ export function isConfChangeCommand(name: string): boolean {
 }
 
 /**
- * Runs conf change commands on a membership. Each command counts as one log entry, which shows in new
- * members' next index.
+ * Runs a transcript's conf change commands on a membership. Each command counts as one log entry, which
+ * affects the next index that is printed for new members.
  */
 export class ConfChangeEnv {
   private current: Membership = emptyMembership;

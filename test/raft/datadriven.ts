@@ -4,14 +4,14 @@
  */
 export interface Argument {
   readonly key: string;
-  /** key=(a,b) has two, key=a one, a bare key none. */
+  /** The argument's values: two for `key=(a,b)`, one for `key=a`, and none for a bare `key`. */
   readonly values: readonly string[];
 }
 
 export interface TranscriptCase {
-  /** Line of the directive, from 1. */
+  /** The line number of the case's directive, counted from 1. */
   readonly line: number;
-  /** All text from the end of the last case up to and including the separator. */
+  /** All text from the end of the previous case up to and including this case's `----` separator. */
   readonly before: string;
   readonly command: string;
   readonly args: readonly Argument[];
@@ -21,7 +21,7 @@ export interface TranscriptCase {
 
 export interface Transcript {
   readonly cases: readonly TranscriptCase[];
-  /** What follows the last case. */
+  /** The text after the last case. */
   readonly rest: string;
 }
 

@@ -1,4 +1,4 @@
-/** How etcd's transcripts print a node's messages, entries and states. */
+/** Formats a node's messages, entries and states exactly as etcd's Raft test transcripts do. */
 import { type NodeId, noNode } from '../../core/base/ids.ts';
 import {
   type ConfState,
@@ -81,12 +81,15 @@ function describeEntry(entry: Entry): string {
 
 const letters = ['v', 'r', 'u', 'l'] as const;
 
-/** The short notation: v1 adds a voter, l2 a learner, r3 removes, u4 updates. */
+/**
+ * Formats conf changes in etcd's short notation: `v1` adds node 1 as a voter, `l2` adds node 2 as a learner,
+ * `r3` removes node 3, and `u4` updates node 4.
+ */
 export function confChangesToString(changes: readonly ConfChangeSingle[]): string {
   return changes.map((change) => `${letters[change.type]}${change.nodeId}`).join(' ');
 }
 
-/** One line each, newline included. */
+/** Formats each entry on its own line, with a trailing newline. */
 export function describeEntries(entries: readonly Entry[]): string {
   return entries.map((entry) => `${describeEntry(entry)}\n`).join('');
 }
@@ -98,7 +101,7 @@ function describeTarget(id: NodeId): string {
   return id.toString(16);
 }
 
-/** May take several lines; each but the first begins with `indent`. */
+/** Formats a Raft message. The result may have several lines, each prefixed with `indent`. */
 export function describeMessage(message: Message, indent = ''): string {
   const { from, to, type, term } = message;
   let out = `${indent}${describeTarget(from)}->${describeTarget(to)} ${messageTypeName(type)}`;

@@ -24,7 +24,7 @@ import {
 
 type Command = (env: InteractionEnv, args: readonly Argument[], input: string) => void;
 
-/** Nodes named by bare numbers. */
+/** Returns the nodes that a command's arguments name. A node is named by a bare number. */
 function nodesOf(env: InteractionEnv, args: readonly Argument[]): InteractionNode[] {
   return args
     .filter((arg) => arg.values.length === 0 && /^\d+$/.test(arg.key))
@@ -150,7 +150,10 @@ function deliverMessages(env: InteractionEnv, args: readonly Argument[]): void {
   if (env.deliver(recipientsOf(args), type) === 0) env.output.write('no messages\n');
 }
 
-/** Runs on each named node; with several, each gets a title and its output is indented. */
+/**
+ * Returns a command that calls `run` on each node named in its arguments. If there are several, each node's
+ * output is indented below a title.
+ */
 function onEach(title: string, run: (env: InteractionEnv, node: InteractionNode) => void): Command {
   return (env, args) => {
     const nodes = nodesOf(env, args);
@@ -199,7 +202,7 @@ function compact(env: InteractionEnv, args: readonly Argument[]): void {
 }
 
 const commands: Readonly<Record<string, Command>> = {
-  // A place for a debugger's breakpoint.
+  // A command that does nothing. Put it in a transcript and set a debugger breakpoint here.
   _breakpoint: () => undefined,
   'add-nodes': addNodes,
   campaign: (env, args) => firstNode(env, args).raw.campaign(),

@@ -123,7 +123,10 @@ export class InteractionEnv {
     node.storage.append(entries);
   }
 
-  /** The state machine appends all data, and keeps a snapshot of each of its states. */
+  /**
+   * Applies committed entries to the test's state machine, which concatenates their data and keeps a snapshot
+   * of each state.
+   */
   private apply(node: InteractionNode, entries: readonly Entry[]): void {
     for (const entry of entries) {
       let update = entry.data;

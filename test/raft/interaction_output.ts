@@ -34,7 +34,7 @@ export class InteractionOutput implements Log {
     this.level = level;
   }
 
-  /** Runs with another level. */
+  /** Calls `run` with the log level temporarily set to `name`. */
   withLevel(name: string, run: () => void): void {
     const before = this.level;
     this.setLevel(name);

@@ -19,7 +19,10 @@ function options(overrides: Partial<WorldOptions>): WorldOptions {
   };
 }
 
-/** Runs without faults until every member has applied a new proposal. Returns the number of turns. */
+/**
+ * Runs without faults until every member has applied a new proposal. Returns how many steps (calls of
+ * `calmTurn`) that took.
+ */
 function turnsToCommit(world: World): number {
   let target = 0;
   for (let turn = 1; turn <= calmTurnsMax; turn++) {

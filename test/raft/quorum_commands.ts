@@ -10,7 +10,8 @@ function idsOf(argument: Argument | undefined): NodeId[] {
 }
 
 /**
- * Assigns the values of `idx` or `votes` to the voters, each once, in the order in which they are written.
+ * Pairs the values of an `idx` or `votes` argument with the voters, in the order in which the transcript
+ * lists the voters. A voter that is listed twice gets one value.
  */
 function assign<T>(
   written: readonly NodeId[],

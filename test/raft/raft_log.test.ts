@@ -30,7 +30,10 @@ import {
 
 const silent: Log = { enabled: () => false, line: () => undefined };
 
-/** A log whose entries 1.. have the given terms; the first `stable` of them are in the storage. */
+/**
+ * Builds a log whose entries, from index 1 on, have the given terms. The first `stable` of them are already
+ * in storage.
+ */
 function logOf(terms: readonly number[], stable: number, sizes: readonly number[] = []): [RaftLog, Entry[]] {
   const entries = terms.map((term, i) =>
     makeEntry(term, i + 1, EntryType.normal, new Uint8Array(sizes[i] ?? 0)),
@@ -114,7 +117,8 @@ describe('the raft log', () => {
     expect(entriesToWrite(log.unstable)).toEqual([]);
     appendToLog(log, [makeEntry(2, 3)]);
     expect(entriesToWrite(log.unstable).map(({ term, index }) => `${term}/${index}`)).toEqual(['2/3']);
-    // The acknowledgement of the old entry 3 is ignored. The one for entry 2 still counts.
+    // A late confirmation that the overwritten entry 3 was persisted must be ignored. The confirmation for
+    // entry 2 still counts.
     markStable(log.unstable, 1, 3, silent);
     expect(log.unstable.offset).toBe(2);
     markStable(log.unstable, 1, 2, silent);

@@ -85,7 +85,7 @@ describe('bootstrap', () => {
     expect(first?.committedEntries.map((entry) => confChangeOf(entry).context.length)).toEqual([2, 0]);
     expect(terms(storage)).toEqual(['1/1', '1/2']);
     expect([node.appliedIndex, node.commitIndex, node.term]).toEqual([2, 2, 1]);
-    // Applying the changes again has changed nothing.
+    // Applying the bootstrap conf changes a second time must not have changed the voters.
     expect(node.status().config.voters).toEqual([1, 2]);
   });
 
@@ -353,7 +353,8 @@ describe('MemoryStorage', () => {
 
   it('returns at least one entry, and then as many as fit', () => {
     const storage = storageOf([one], 2);
-    // Four bytes each: term and index with their tags.
+    // Each empty entry takes four bytes: one each for its term and index, and one for each field's protobuf
+    // tag.
     storage.append([3, 4, 5].map((index) => makeEntry(1, index, EntryType.normal, new Uint8Array(0))));
     const count = (bytes: number): number => (storage.entries(3, 6, bytes) as readonly Entry[]).length;
     expect([count(0), count(4), count(7), count(8), count(12), count(Infinity)]).toEqual([1, 1, 1, 2, 3, 3]);

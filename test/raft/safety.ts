@@ -11,7 +11,10 @@ interface CheckedNode {
 
 interface LeaderRecord {
   readonly id: NodeId;
-  /** Its log's terms by index when it was first seen as leader, excluding compacted entries. */
+  /**
+   * The terms of the leader's log entries, by index, when it was first seen as leader. Compacted entries are
+   * excluded.
+   */
   readonly log: ReadonlyMap<number, number>;
   readonly first: number;
   last: number;
@@ -30,7 +33,10 @@ export class RaftSafetyChecker {
   jointChanges = 0;
   simpleChanges = 0;
   private readonly leaders = new Map<number, LeaderRecord>();
-  /** index -> [term, the lowest term of a node that knew it to be committed]. */
+  /**
+   * For each committed index: the entry's term, and the lowest term in which any node knew that it was
+   * committed.
+   */
   private readonly committed = new Map<number, [number, number]>();
   private readonly appliedDigests = new Map<number, string>();
   /** "term/index" -> the previous entry's term and this entry's content. */
@@ -158,7 +164,10 @@ export class RaftSafetyChecker {
       this.fail('raft/state-machine-safety', `${index}: ${digest}, elsewhere ${known}`);
   }
 
-  /** Consecutive configurations differ by one voter at most, or are halves of a joint one. */
+  /**
+   * Checks a configuration change. It must add or remove at most one voter, or else enter or leave a joint
+   * configuration.
+   */
   reconfigured(before: ConfState, after: ConfState): void {
     if (after.votersOutgoing.length > 0) this.jointChanges++;
     else this.simpleChanges++;

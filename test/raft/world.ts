@@ -28,10 +28,11 @@ export interface WorldOptions {
   readonly inflightMessagesMax: number;
   readonly committedBytesPerReadyMax: number;
   /**
-   * If true, no conf change removes or demotes the proposing leader or leaves fewer than three voters.
-   * Liveness needs this, because etcd activates a conf change on apply rather than on append. Removed nodes
-   * that have applied it and remaining nodes that have not can otherwise deadlock. etcd documents this for
-   * two-member clusters.
+   * If true, no conf change removes or demotes the proposing leader, or leaves fewer than three voters.
+   *
+   * The liveness test needs this, because etcd activates a conf change when it is applied rather than when it
+   * is appended. The cluster can otherwise deadlock, if the removed nodes have applied the change and the
+   * remaining nodes have not. etcd documents this for two-member clusters.
    */
   readonly gentle: boolean;
 }
@@ -43,7 +44,7 @@ const messagesMax = 200;
 
 type Action = (world: World, node: WorldNode, extra: number) => unknown;
 
-/** Actions with their weights. */
+/** The things that can happen in one step of the test, each with its relative probability. */
 const actions: readonly (readonly [number, Action])[] = [
   [42, (world, _, extra) => world.deliver(extra, 'once')],
   [2, (world, _, extra) => world.deliver(extra, 'again')],
@@ -98,8 +99,8 @@ export class World {
   }
 
   /**
-   * Runs one fault-free turn: nodes do their work, clocks tick and all messages arrive, except those of the
-   * `isolated` node.
+   * Runs one fault-free step: nodes finish their pending work, clocks tick and all messages are delivered,
+   * except those of the `isolated` node.
    */
   calmTurn(isolated: NodeId | null = null): void {
     this.turn++;

@@ -27,7 +27,10 @@ import type { RaftSafetyChecker } from './safety.ts';
 const keptEntries = 3;
 const firstIndex = 2;
 
-/** The state machine: a digest of everything applied, so that two of them can be compared by one string. */
+/**
+ * The test's state machine. It keeps a digest of all applied entries, so that two nodes' states can be
+ * compared as strings.
+ */
 interface Machine {
   readonly index: number;
   readonly term: number;
@@ -69,7 +72,7 @@ export class WorldNode {
   private readonly config: Omit<Config, 'id' | 'storage' | 'electionTicks' | 'heartbeatTicks'>;
   private readonly parts: WorldParts;
   private readonly durable: DurableState;
-  /** Written, not synced. */
+  /** Writes that have not been synced yet. Each is a function that makes its write durable. */
   private unsynced: (() => void)[] = [];
   private inWork: Ready | null = null;
   private appendWork: StorageAppendMessage[] = [];
@@ -121,11 +124,12 @@ export class WorldNode {
   compact(): void {
     const { index } = this.machine;
     const snapshot = this.makeSnapshot();
-    // Raft may still read entries that it has not seen applied.
+    // Compact only below Raft's own applied index, because Raft may still read entries that it does not know
+    // to be applied.
     const to = Math.min(index, this.raw.appliedIndex) - keptEntries;
     if (index > this.storage.lastIndex() || to <= this.storage.firstIndex() || to < firstIndex) return;
     const made = this.storage.createSnapshot(index, snapshot.metadata.confState, snapshot.data);
-    // Nothing new since the last one.
+    // Creating the snapshot fails if nothing was applied since the previous snapshot.
     if (made instanceof RaftError) return;
     this.storage.compact(to);
     // Once the snapshot is durable, a restart reads only the entries after it.
@@ -140,7 +144,10 @@ export class WorldNode {
     return isWaiting || this.localResponses.length > 0 || this.raw.hasReady();
   }
 
-  /** One step of what the node has to do: a Ready, a sync, a batch of the state machine. */
+  /**
+   * Performs one unit of the node's pending work: handling a Ready, syncing the log, or applying a batch of
+   * entries.
+   */
   workOnce(): void {
     const localResponse = this.localResponses.shift();
     const append = this.appendWork[0];
@@ -208,7 +215,7 @@ export class WorldNode {
   private apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const { index, term, data } = entry;
-      // A snapshot that arrived meanwhile may cover what still waited to be applied.
+      // Skip entries that a snapshot already covered while they were waiting to be applied.
       if (index <= this.machine.index) continue;
       assert(index === this.machine.index + 1, 'entries are applied one after the other');
       let { confState } = this.machine;

@@ -4,7 +4,10 @@ import { violationKey } from '../../sim/trace/violation.ts';
 
 const timer = '    at listOnTimeout (node:internal/timers:581:17)';
 
-/** The key of an error with these frames, such as `walk:3`. Like V8, it keeps only ten. */
+/**
+ * Returns the key that groups failures, for an error with these stack frames. Each frame is `function:line`,
+ * such as `walk:3`. Like V8, it keeps only the top ten frames.
+ */
 function keyOf(...frames: string[]): string {
   const lines = frames.map((frame) => frame.replace(/^([\w ]+):(\d+)$/, '    at $1 (/project/a.js:$2:1)'));
   const stack = ['Error: x', ...[...lines, timer].slice(0, 10)].join('\n');

@@ -1,4 +1,7 @@
-/** Runs that must not pass, runs that must not fail, and shrinking that must keep its bug. */
+/**
+ * Tests edge cases of verdicts: runs that must not pass, runs that must not fail, and shrinking that must not
+ * switch to a different bug.
+ */
 import { describe, expect, it } from 'vitest';
 import {
   callback,

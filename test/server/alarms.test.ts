@@ -167,13 +167,14 @@ describe('the order of appliers', () => {
     };
     const [alice, root] = [signedIn('alice'), signedIn('root')];
     const forbidden = put('not mine', 'x', 77n);
-    // Auth before Backend: a client without permission does not learn that the lease is missing.
+    // Permissions are checked before the store is, so a client without permission does not learn that the
+    // lease is missing.
     expect(cluster.call(one, forbidden, alice)).toEqual(errors.permissionDenied);
     expect(cluster.call(one, put('mine', 'x', 77n), alice)).toEqual(errors.leaseNotFound);
-    // Capped before auth.
+    // A NOSPACE alarm takes precedence over the permission check.
     cluster.call(one, activate('NOSPACE'), root);
     expect(cluster.call(one, forbidden, alice)).toEqual(errors.noSpace);
-    // Corrupt before capped.
+    // A CORRUPT alarm takes precedence over a NOSPACE alarm.
     cluster.call(one, activate('CORRUPT'), root);
     expect(cluster.call(one, forbidden, alice)).toEqual(errors.corrupt);
     cluster.call(one, disarm('CORRUPT', 1), root);

@@ -41,7 +41,8 @@ describe('tokens', () => {
     const [follower] = cluster.followers();
     if (follower === undefined) throw new Error('expected three members');
     const alice = signIn(cluster, follower, 'alice');
-    // The follower admits the put. Hold the proposal while the leader changes auth.
+    // The follower accepts the put and forwards it. Hold back that proposal while the leader changes the auth
+    // settings.
     const held: Parameters<LocalCluster['deliver']>[1][] = [];
     cluster.filter = (message) => message.type !== MessageType.prop || held.push(message) === 0;
     const id = follower.request(put('mine'), alice);
@@ -143,7 +144,8 @@ describe('permissions that are not fully checked at apply time', () => {
     cluster.run(500);
     const [compacted, renewed, updated] = ids.map((id) => follower.responses.get(id));
     expect([compacted?.kind, updated?.kind]).toEqual(['compact', 'member_update']);
-    // Key permissions require the current auth revision. Clients retry on this error.
+    // The lease renewal is rejected, because it checks key permissions and those require the current auth
+    // revision. Clients retry on this error.
     expect(renewed).toEqual(errors.authOldRevision);
   });
 
@@ -224,7 +226,8 @@ describe('a restarted member', () => {
     const alice = signIn(cluster, follower, 'alice');
     expect(cluster.call(follower, put('mine'), alice).kind).toBe('put');
     expect(cluster.call(follower, put('other'), alice)).toEqual(errors.permissionDenied);
-    // Replaying entries that the backend already holds would have advanced its auth revision.
+    // Check that all members still agree on the auth state. If the restarted member had replayed entries that
+    // its backend already held, its auth revision would be ahead.
     const root = signIn(cluster, leader, 'root');
     cluster.call(leader, revokeRole, root);
     cluster.run(200);

@@ -86,7 +86,8 @@ describe('a stalled leader', () => {
     cluster.run(8000);
     expect(exists(cluster, next, 'leased')).toBe(false);
     leader.paused = false;
-    // One timely tick does not confirm leadership, and no message from the new leader has arrived yet.
+    // Let the old leader's timer tick once, before any message from the new leader arrives. That tick must
+    // not make it trust its leadership enough to renew the lease.
     leader.member.onTimer(0);
     const id = leader.request(keepAlive(7n));
     expect(leader.responses.has(id)).toBe(false);
@@ -137,7 +138,7 @@ describe('lease requests at any member', () => {
     const cluster = new LocalCluster(3, { config: { leaseCheckpoints: true } });
     const leader = cluster.elect();
     cluster.call(leader, grant(7n, 1000));
-    // Long enough for a checkpoint of the remaining TTL.
+    // Run long enough for the leader to checkpoint the lease's remaining TTL.
     cluster.run(6 * 60 * 1000);
     const [follower] = cluster.followers();
     if (follower === undefined) throw new Error('expected three members');

@@ -11,7 +11,7 @@ import type { EtcdPorts, PeerResponse, PeerCall } from '../../core/server/ports.
 import { VirtualDisk } from '../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
-/** The cluster, as a member's ports see it. */
+/** The interface through which a member's timers and network use the test cluster. */
 export interface LocalHost {
   readonly nowNs: number;
   arm(member: LocalMember, token: Token, delayNs: number): void;

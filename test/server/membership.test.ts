@@ -124,7 +124,7 @@ describe('learners', () => {
     cluster.run(2000);
     const [follower] = cluster.followers().filter((member) => member !== learner);
     if (follower === undefined) throw new Error('expected three members');
-    // Prevent commits for now.
+    // Drop append responses, so that nothing can be committed for now.
     cluster.filter = ({ type }) => type !== MessageType.appResp;
     const id = follower.request(promoteMember(4));
     cluster.run(300);
@@ -197,7 +197,7 @@ describe('removing members', () => {
     follower.isolated = false;
     cluster.run(5000);
     expect(follower.failures).toEqual(['the member has been permanently removed from the cluster']);
-    // It does not disrupt the leader meanwhile.
+    // The removed member has not forced an election in the meantime.
     expect(leader.member.term).toBe(term);
   });
 

@@ -15,7 +15,8 @@ describe('a member’s proposal id prefix', () => {
         const table = new WideIds();
         const members = all.map((port) => table.local(firstMemberId([`http://m:${port}`], 'token')));
         const known = members.map((member) => new Set([member]));
-        // In every pair, at least the later member knows the earlier one.
+        // Choose which members know of each other. A member always knows those that joined before it, and
+        // only sometimes knows those that joined later.
         for (let later = 1; later < members.length; later++) {
           for (let earlier = 0; earlier < later; earlier++) {
             known[later]?.add(members[earlier] as NodeId);

@@ -41,7 +41,7 @@ describe('the Ready loop', () => {
     sites.length = 0;
     leader.stalled = false;
     leader.completeSync();
-    // The Ready that commits a also has b to save.
+    // One Ready both commits entry a and has entry b to save. The leader must apply a before it saves b.
     expect(only(sites, ['beforeApplyOneEntryNormal', 'raftBeforeSave'])).toEqual([
       'beforeApplyOneEntryNormal',
       'raftBeforeSave',
@@ -103,7 +103,8 @@ describe('the Ready loop', () => {
     if (follower === undefined) throw new Error('expected three members');
     cluster.run(500);
     follower.stalled = true;
-    // The first entry is being synced. The others are acknowledged together.
+    // Send five puts while the follower's disk is stalled. It is stuck syncing the first, so it later
+    // acknowledges the other four together.
     for (let i = 0; i < 5; i++) {
       leader.request(put(`k${i}`));
       cluster.settle();

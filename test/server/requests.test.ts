@@ -23,7 +23,7 @@ describe('admission', () => {
     cluster.run(200);
     expect(leader.member.commitIndex - leader.member.appliedIndex).toBeGreaterThan(unappliedEntriesMax);
     expect(cluster.call(leader, put('late'))).toEqual(errors.tooManyRequests);
-    // A read is not a proposal.
+    // The limit on unapplied entries rejects only proposals, so a serializable read still succeeds.
     expect(cluster.call(leader, get('first', true)).kind).toBe('range');
     leader.stalled = false;
     cluster.run(200);
@@ -101,7 +101,7 @@ describe('linearizable reads', () => {
     const [follower] = cluster.followers();
     if (follower === undefined) throw new Error('expected three members');
     cluster.sent.length = 0;
-    // The first read starts a round. The other nine share the next one.
+    // The first read sends a ReadIndex request. The other nine wait and share the next request.
     const ids = Array.from({ length: 10 }, () => follower.request(get('x')));
     cluster.settle();
     for (const id of ids) expect(follower.responses.get(id)?.kind).toBe('range');

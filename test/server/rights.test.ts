@@ -43,7 +43,10 @@ const userGet = (username: string): ClientRequest => ({
 });
 const roleGet = (role: string): ClientRequest => ({ kind: 'role_get', role_get: { role: text(role) } });
 
-/** Lease 1 holds k, 2 another key, 3 none. */
+/**
+ * The expected results for each kind of request. Lease 1 is attached to the key k, lease 2 to another key,
+ * and lease 3 to no key.
+ */
 const rights: Readonly<Record<RequestKind, readonly Row[]>> = {
   range: [
     [reader, get('k')],

@@ -146,7 +146,8 @@ describe('a watch at a member', () => {
     cluster.run(300);
     leader.member.onWatchRequest(stream.id, { kind: 'progress', progress: {} });
     cluster.run(300);
-    // One watcher starts at a future revision, so no progress is reported.
+    // One watcher on the stream starts at a future revision, so the member must not answer the progress
+    // request.
     expect(stream.responses.filter(({ watch_id, created }) => watch_id === -1 && !created)).toEqual([]);
     leader.member.onWatchRequest(stream.id, { kind: 'cancel', cancel: { watch_id: 1 } });
     leader.member.onWatchRequest(stream.id, { kind: 'progress', progress: {} });

@@ -17,11 +17,14 @@ export interface SearchSize {
   readonly stepsPerRun: number;
   /** Crash points tried per run. Infinity tries all of them, in every crash mode. */
   readonly crashesPerRun: number;
-  /** For each crash, the number of points at which the recovery is crashed again. */
+  /** For each crash, at how many points of the following recovery to crash the member a second time. */
   readonly crashesPerStart: number;
 }
 
-/** Counts the situations reached, to show that a passing search was not vacuous. */
+/**
+ * Counts how often each interesting situation was reached, so that a test can verify that its random crashes
+ * covered them.
+ */
 export interface CrashCoverage {
   restarts: number;
   fromSnapshot: number;
@@ -56,7 +59,10 @@ class Search {
     this.random = new RandomStream(seed);
   }
 
-  /** Runs a member through three incarnations, and tests crash points in each. */
+  /**
+   * Runs a member and restarts it twice. In each of the three process lifetimes, tests crashes at the
+   * recorded crash points.
+   */
   run(): void {
     let node = new CrashTestMember({ crashPointEvery: 1 });
     node.single.lead();
@@ -72,7 +78,9 @@ class Search {
     }
   }
 
-  /** Starts the next incarnation after a power loss, or after a process crash, which keeps the page cache. */
+  /**
+   * Restarts the member, after either a power loss or a process crash. A process crash keeps the page cache.
+   */
   private next(node: CrashTestMember, reference: Reference): CrashTestMember {
     if (this.random.chance(1, 3)) {
       const before = { log: [...node.log], acked: node.acked, reference };
@@ -111,7 +119,8 @@ class Search {
   }
 
   /**
-   * Crashes the recovery itself. The next start must find the same state, whatever the first one had written.
+   * Cuts the power during the member's recovery. The next start must find the same state as the interrupted
+   * one, whatever that had written to disk.
    */
   private crashStart(first: CrashTestMember, { reference }: PreCrashState): void {
     const { lastFound } = first;

@@ -18,7 +18,7 @@ export const small: Partial<MemberConfig> = { snapshotCount: 10, catchUpEntries:
 /** A copy of the disk at a point where the power could fail. */
 export interface CrashPoint {
   readonly disk: VirtualDisk;
-  /** The highest acknowledged index. */
+  /** The highest log index that the member had acknowledged at this point. */
   readonly acked: number;
   /** The index of the newest snapshot that the member has finished saving. */
   readonly saved: number;
@@ -38,23 +38,28 @@ const silentHost: DiskHost = {
 };
 
 export interface CrashTestMemberOptions {
-  /** The disk to start on, an empty one if absent. It is copied. */
+  /** The disk to start on. The member gets a copy of it. Default: an empty disk. */
   readonly from?: VirtualDisk;
   /** Creates a custom empty disk. */
   readonly newDisk?: (host: DiskHost) => VirtualDisk;
-  /** The log as it was before the start. */
+  /** The log entries that the member had written before this start. */
   readonly log?: readonly Entry[];
   /** For a follower: the leader's log, of which it may receive any prefix. */
   readonly leaderLog?: readonly Entry[];
   readonly peers?: number;
   readonly config?: Partial<MemberConfig>;
-  /** Records every nth crash point. 0 records none. */
+  /**
+   * Record every nth crash point (a copy of the disk at a point where the power could fail). 0 records none.
+   */
   readonly crashPointEvery?: number;
   /** Called before a crash point is recorded, to update `acked`. */
   readonly onCrashPoint?: () => void;
 }
 
-/** A single member that records its log and its crash points. */
+/**
+ * A single member that records its Raft log and its crash points: copies of its disk at each point where the
+ * power could fail.
+ */
 export class CrashTestMember {
   readonly single: SingleMember;
   readonly crashPoints: CrashPoint[] = [];
@@ -69,7 +74,10 @@ export class CrashTestMember {
   private readonly leaderLog: readonly Entry[] | null;
   private saved = 0;
   private crashPointsSeen = 0;
-  /** Set before `single`, because startup itself has crash points. */
+  /**
+   * The member's disk. It is set while `single` is still being constructed, because the member's startup
+   * already records crash points.
+   */
   private disk: VirtualDisk | null = null;
 
   constructor(parts: CrashTestMemberOptions = {}) {

@@ -35,7 +35,7 @@ describe('after one flipped bit, a member either starts correctly or fails and n
     const seen = noDamage();
     expect(flipBits(saved, database, someBits(bytesOf(database), runs(151, 1)), seen)).toEqual([]);
     expect(seen.refused).toBeGreaterThan(50);
-    // Free pages, and the older meta.
+    // Flipped bits in free pages and in the older meta page are harmless.
     expect(seen.harmless).toBeGreaterThan(50);
   });
 });

@@ -38,7 +38,10 @@ export function createSavedDirectory(): SavedDirectory {
 export interface DamageCounts {
   refused: number;
   harmless: number;
-  /** Starts that treated the end of the log as unsynced. */
+  /**
+   * The number of starts that succeeded with a shorter log, because they treated its damaged end as never
+   * synced.
+   */
   shorter: number;
 }
 

@@ -38,7 +38,7 @@ function pairText({ key, value, create_revision, mod_revision, version, lease }:
   return [key, value, create_revision, mod_revision, version, lease].map(String).join(' ');
 }
 
-/** At most `count` readable revisions, the oldest and the newest among them. */
+/** Returns a sample of about `count` readable revisions, including the oldest and the newest. */
 export function someRevisions(compactRevision: number, revision: number, count: number): number[] {
   const first = Math.max(compactRevision, 1);
   const step = Math.max(1, Math.floor((revision - first) / count));

@@ -17,8 +17,8 @@ function leave(scenario: EtcdScenario, seed: string, durationMs: number, directo
   run.finish();
   const disk = clusterOf(run).processes[1]?.disk;
   if (disk === undefined) throw new Error('n2 does not exist');
-  // Keep unsynced writes. The commit index is not synced, and --force-new-cluster drops entries not known to
-  // be committed.
+  // Keep unsynced writes in the exported directory. The latest commit index may be unsynced, and without it
+  // --force-new-cluster would drop the entries that are not known to be committed.
   writeImage(imageAfterCrash(disk, 'keep', new RandomStream('crash')), directory);
   return contentsOfStore(storeOf(clusterOf(run), 2), samples);
 }

@@ -51,8 +51,8 @@ describe.skipIf(!hasEtcd)('a data directory shared by detcd and etcd', () => {
       'keep',
     );
     for (let round = 1; round <= 3; round++) {
-      // After round 1 it is already a single-member cluster, and --force-new-cluster could drop entries not
-      // marked committed.
+      // Use --force-new-cluster only in the first round. After that the directory already holds a
+      // single-member cluster, and the flag could drop entries that are not yet marked as committed.
       const alone = round === 1 ? ['--force-new-cluster'] : [];
       const etcd = await startOn(directory, ...alone, '--snapshot-count=40');
       expect(await contentsOfEtcd(etcd, samples)).toEqual(contents);

@@ -50,7 +50,9 @@ export function makeLeader(entries: number, seed: string): Leader {
   return { reference, log: reference.entries, snapshots };
 }
 
-/** A member that is sent parts of a leader's log. */
+/**
+ * A follower under test. The test plays the leader, and sends it entries and snapshots from a prepared log.
+ */
 export class Follower {
   readonly node: CrashTestMember;
   private readonly leader: Leader;
@@ -73,7 +75,8 @@ export class Follower {
 
   /** Returns the highest index that the follower has acknowledged to the leader. */
   private ackedIndex(): number {
-    // Called during construction, before the member has sent anything.
+    // This method is also called during construction, when `this.node` is not set yet and the member has sent
+    // nothing.
     const node = this.node as CrashTestMember | undefined;
     if (node === undefined) return 0;
     const { sent } = node.single;
@@ -107,8 +110,8 @@ export class Follower {
   }
 
   /**
-   * Streams a snapshot in two chunks, as a real connection does, and calls `between` in between. The member's
-   * verdict (an error message or null) is added to `transferResults`.
+   * Streams a snapshot to the member in two chunks, and calls `between` after the first. The outcome (an
+   * error message, or null for success) is added to `transferResults`.
    */
   receiveInPieces({ message, database }: SentSnapshot, between = (): void => undefined): void {
     const { member } = this.node.single;

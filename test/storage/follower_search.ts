@@ -6,7 +6,10 @@ import { type CrashPoint, powerLoss } from './crash_test_member.ts';
 
 export const modes: readonly CrashMode[] = ['keep', 'drop', 'tear', 'tear'];
 
-/** Counts the situations reached. */
+/**
+ * Counts how often each interesting situation was reached, so that a test can verify that its random crashes
+ * covered them.
+ */
 export interface FollowerCoverage {
   restarts: number;
   /** Restarts during which the received database replaced the backend. */
@@ -51,7 +54,10 @@ export function checkCatchUp(leader: Leader, follower: Follower): void {
   if (text !== expected) throw new Error(`in the end: ${text}, not ${expected}`);
 }
 
-/** Crashes at `crashPoint`, then crashes the recovery at `crashesPerStart` of its own crash points. */
+/**
+ * Cuts the follower's power at `crashPoint` and checks its recovery. Then also cuts the power at
+ * `crashesPerStart` points during that recovery.
+ */
 export function tryFollowerCrash(
   leader: Leader,
   crashPoint: CrashPoint,

@@ -56,9 +56,15 @@ export function operationsOf(kind: FailingKind): number {
 export interface FailureCounts {
   stopped: number;
   harmless: number;
-  /** Process restarts that succeeded on the page cache left by the failure. */
+  /**
+   * The number of times that the member restarted successfully right after the disk error, with the page
+   * cache as the error left it.
+   */
   restartedAtOnce: number;
-  /** Process restarts that failed on that page cache, and succeeded only after a power loss. */
+  /**
+   * The number of times that such an immediate restart failed, and the member started only after a power loss
+   * had cleared the page cache.
+   */
   refusedAtOnce: number;
 }
 
@@ -66,7 +72,10 @@ export function nothingFailed(): FailureCounts {
   return { stopped: 0, harmless: 0, restartedAtOnce: 0, refusedAtOnce: 0 };
 }
 
-/** Fails one operation, and checks that the member reports the file and loses no acknowledged write. */
+/**
+ * Makes one disk operation fail. Checks that the member, if it stops, names the affected file, and that it
+ * loses no acknowledged write.
+ */
 export function failOnce(failure: Failure, seen: FailureCounts): void {
   const { node, disk } = new FailureRun(failure);
   const { single, acked } = node;
@@ -86,7 +95,8 @@ export function failOnce(failure: Failure, seen: FailureCounts): void {
     const random = new RandomStream(where);
     for (const mode of modes)
       restarted(powerLoss(crashPoint, mode, random), { log: node.log, acked, reference });
-    // Skip directories: on a journaling file system, retrying a failed directory sync does not succeed.
+    // Skip the immediate restart after a failed directory sync. On a journaling file system, retrying that
+    // sync would not succeed.
     const ofNames = failure.kind === 'sync' && disk.directoryFailed;
     if (!ofNames) startAtOnce(node, acked, seen);
   } catch (error) {

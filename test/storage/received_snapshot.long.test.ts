@@ -14,7 +14,10 @@ function snapshotAt(index: number): SentSnapshot {
 
 interface SnapshotCase {
   readonly name: string;
-  /** The expected last index. `installs` is the expected number of installed snapshots. */
+  /**
+   * The follower's expected last log index at the end. `installs` is the number of snapshots that it is
+   * expected to install.
+   */
   readonly end: number;
   readonly installs: number;
   readonly play: (follower: Follower) => void;
@@ -25,7 +28,10 @@ function grow(follower: Follower, to: number): void {
   follower.node.single.completeSyncs();
 }
 
-/** Receives a snapshot `completions` syncs into saving the follower's own snapshot of entry 15. */
+/**
+ * Returns a test case in which the leader's snapshot arrives while the follower is saving its own snapshot of
+ * entry 15, after `completions` of that save's syncs have completed.
+ */
 function duringLocalSnapshot(completions: number): SnapshotCase {
   return {
     name: `while saving a local snapshot, ${completions} syncs into it`,

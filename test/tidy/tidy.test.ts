@@ -28,15 +28,21 @@ const coreLayers = [
   ['core/serve'],
 ];
 
-/** The parts of core that all of sim may import. Of etcd they include only raft's message type names. */
+/**
+ * The parts of core/ that any file in sim/ may import. The only etcd-specific one is the list of Raft message
+ * type names.
+ */
 const sharedCore = /^core\/(raft\/message_names\.ts$|base\/|ports\.ts$|limits\.ts$|version\.ts$)/;
 
-/** The directories of sim that know no service or runtime, lowest first. */
+/** The directories of sim/ that must not depend on any particular service or runtime, lowest layer first. */
 const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search'].map(
   (name) => `sim/${name}/`,
 );
 
-/** Lowest first. The library is above scenarios/ because it runs the catalogue by name. */
+/**
+ * The layers above core/, lowest first. sim/api/ is above scenarios/, because it can run built-in scenarios
+ * by name.
+ */
 const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/'];
 
 function hasPrefix(path: string, prefixes: readonly string[]): boolean {
@@ -107,7 +113,8 @@ describe('layering', () => {
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
-          // The Redis service is the protocol model behind Redis's wire protocol.
+          // Allow one upward import: the Redis service wraps the Redis model from scenarios/ in Redis's wire
+          // protocol.
           .filter(
             (target) =>
               !(isUnder(source, 'sim/services/redis/') && target.startsWith('scenarios/models/redis')),
@@ -180,7 +187,10 @@ describe('printing', () => {
   });
 });
 
-/** These read trusted files: the built viewer, the user's own scenario code, and its saved seeds. */
+/**
+ * The modules that may read files without the checks for untrusted input. They read only trusted files: the
+ * built viewer, the user's own scenario code, and its saved seeds.
+ */
 const readsOwnFiles = new Set([
   'sim/api/opened_file.ts',
   'sim/api/run_files.ts',

@@ -7,7 +7,8 @@ import { root, sources } from './sources.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-// vitest ignores a filter that matches nothing, so a renamed file would leave the gate unnoticed.
+// Vitest ignores a file filter that matches nothing. Without this test, renaming a test file would silently
+// remove it from the CI merge gate.
 it('every test file that the gate names exists', () => {
   const files = read('.ci/run').match(/\S+\.test\.ts/g) ?? [];
   expect(files).not.toEqual([]);
@@ -25,7 +26,10 @@ it('`npm test` has tests in every test directory that mirrors the product', () =
 });
 
 describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
-  /** Runs it with an `npm` that prints its seed and fails only for the oracle suite. */
+  /**
+   * Runs the script behind `npm run test:full` with a fake `npm`, which prints its seed and fails only for
+   * the oracle suite.
+   */
   function testFull(args: readonly string[], seed = '') {
     const PATH = mkdtempSync(join(tmpdir(), 'detcd-tiers-'));
     onTestFinished(() => rmSync(PATH, { recursive: true }));

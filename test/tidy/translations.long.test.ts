@@ -15,7 +15,10 @@ const sectionsOf = (language: string): Record<string, Record<string, string>> =>
     Record<string, string>
   >;
 
-/** Returns the translatable strings of scenarios and known bugs that no other section has. */
+/**
+ * Returns the translatable strings of scenarios and known bugs, except those that another section of the
+ * translation file already has.
+ */
 function stringsOfScenarios(): string[] {
   const { scenarios: _, ...others } = sectionsOf('zh');
   return [
@@ -47,7 +50,7 @@ const { messages, properties } = idsOfSources();
 const templates = new Map(messages.map(({ id, template }) => [id, template]));
 const byId = chineseById();
 
-// The viewer falls back to English, so gaps in a translation are listed and never fail.
+// Missing translations are only listed and never fail the test, because the viewer falls back to English.
 afterAll(() => {
   const chinese = sectionsOf('zh');
   const gaps = (['page', 'lessons', 'scenarios'] as const).flatMap((section) =>

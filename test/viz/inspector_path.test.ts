@@ -30,7 +30,8 @@ describe("an operation's path through the cluster", () => {
       const steps = stepsOf(write);
       const response = steps.get('response')?.at(-1) ?? -1;
       expect(response).toBeGreaterThan(write.invokeEvent);
-      // Compare times, because the events of one step are recorded in no particular order.
+      // Compare timestamps instead of event indexes, because the effects of one input are recorded in no
+      // particular order.
       const until = (step: string): number[] =>
         (steps.get(step) ?? []).filter(
           (event) => (trace.timesNs[event] as number) <= (trace.timesNs[response] as number),
@@ -39,7 +40,8 @@ describe("an operation's path through the cluster", () => {
       expect(until('apply').some((event) => trace.lanes[event] === trace.lanes[response])).toBe(true);
       if (lanesOf(until('append')) >= majority && lanesOf(until('fsync')) >= majority) whole++;
     }
-    // An entry batched with an earlier one has part of its path attributed to that entry.
+    // Only most writes have a complete path. If an entry is batched with an earlier one, part of its path is
+    // attributed to that earlier entry.
     expect(whole).toBeGreaterThan(writes.length * 0.7);
   });
 

@@ -152,7 +152,8 @@ describe('the nearest passing run', () => {
     const spec = { ...requested, faultSchedule: runScenario(requestOf(requested)).info.faultSchedule };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);
-    // The violation precedes every fault.
+    // If the violation precedes every fault, removing a fault cannot help, so the search removes the injected
+    // bugs instead (-1).
     expect(nearestPassing({ spec, brokenNs: 1 }, note, () => false)?.without).toBe(-1);
     const found = nearestPassing({ spec, brokenNs: Infinity }, note, () => true);
     expect(found?.without).toBe(-1);

@@ -78,7 +78,8 @@ describe('linearization points', () => {
     const points = fc.array(fc.tuple(fc.nat(1000), fc.nat(300), fc.nat(300), fc.nat(4)), { maxLength: 30 });
     fc.assert(
       fc.property(points, (all) => {
-        // Each operation takes effect at its point, so the order of the points is a linearization.
+        // Each generated operation takes effect at the time `point`, so sorting by it gives a valid
+        // linearization.
         const sorted = all.toSorted((a, b) => a[0] - b[0]);
         const operations = sorted.map(([point, before, after, status], id) => ({
           id,

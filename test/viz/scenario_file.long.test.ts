@@ -18,7 +18,8 @@ describe('a link', () => {
     const { info } = runScenario({ scenario: known('uneven-links'), seed: '1', durationMs: 12_000 });
     const faultSchedule = info.faultSchedule.slice(0, 50);
     expect(faultSchedule.length).toBe(50);
-    // This is the catalogue's longest encoding, because every network link has its own settings.
+    // This scenario's fault schedule has the longest URL encoding of all built-in scenarios, because every
+    // network link has its own settings.
     expect((await pack({ faultSchedule })).length).toBeLessThan(1300);
   });
 });

@@ -51,7 +51,8 @@ describe('search', () => {
   });
 
   it('does not match across two adjacent strings', () => {
-    // The string table has "...note" directly before the operation's JSON.
+    // In the string table, a string that ends in "note" comes directly before an operation's JSON, which
+    // starts with "{".
     expect(find('note{')).toEqual([]);
   });
 

@@ -46,7 +46,7 @@ export class SyntheticCluster {
   crashes = 0;
   revision = 1;
   lossPer10k = 20;
-  /** Pairs "from>to" that are cut. */
+  /** The network links that are cut, each as "from>to". */
   readonly cuts = new Set<string>();
   private readonly proposals = new Map<number, Proposal>();
   private readonly votes = new Map<number, Set<number>>();
@@ -199,7 +199,10 @@ export class SyntheticCluster {
     });
   }
 
-  /** Calls `arrive` after the network delay, with a drop reason or -1. */
+  /**
+   * Simulates sending a message. Calls `arrive` after the network delay, with the reason why the message was
+   * dropped, or -1 if it was delivered.
+   */
   travel(from: number, to: number, arrive: (reason: number) => void): void {
     const cut = this.cuts.has(`${from}>${to}`);
     const lost = this.random(10_000) < this.lossPer10k;

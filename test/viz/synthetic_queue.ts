@@ -19,7 +19,10 @@ interface Entry {
   readonly act: () => void;
 }
 
-/** A binary heap ordered by (time, sequence) that moves the trace's clock. */
+/**
+ * A queue of scheduled callbacks, kept in a binary heap ordered by time and then by insertion. Running a
+ * callback advances the trace's clock to its time.
+ */
 export class EventQueue {
   private readonly trace: Trace;
   private readonly heap: Entry[] = [];

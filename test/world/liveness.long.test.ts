@@ -39,7 +39,10 @@ function withLeader(): StableCluster {
   return { run, leader, others: [one, other] };
 }
 
-/** Advances `afterS` seconds and returns the explanation for one member. */
+/**
+ * Advances the run by `afterS` seconds, and returns detcd's explanation of why this member is making no
+ * progress.
+ */
 function explanationOf({ run }: StableCluster, member: number, afterS: number): string {
   run.runUntil(run.nowNs + afterS * seconds);
   return (
@@ -224,7 +227,8 @@ describe('the recovery phase', () => {
     const { info, trace } = runScenario({ scenario, seed: '1' });
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
     expect(notes.join('\n')).toMatch(/n\d responds: ok/);
-    // No client can write after healing. The quorum probe before that succeeded, or it would be reported.
+    // Before healing, the recovery phase partitions off a minority and checks that the remaining quorum still
+    // responds. That check must have passed, although no client can write after healing.
     expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain(
       'the other members partitioned',
     );

@@ -1,4 +1,7 @@
-/** Draws disk activity below a member's band when zoomed in. The data comes from model/disk.ts. */
+/**
+ * Draws a member's disk activity below its band on the timeline, when zoomed in. The data comes from
+ * model/disk.ts.
+ */
 import { type SyncSpan, syncSpan } from '../model/disk.ts';
 import { lowerBound } from '../model/trace.ts';
 import { diskBelowNsPerPixel, type Frame, xOf } from './frame.ts';
@@ -7,8 +10,8 @@ import { diskY, type Row } from './rows.ts';
 import { alpha } from './theme.ts';
 
 /**
- * Draws each sync: a thin line from the first write, a thick line while the sync runs, and a dot at
- * completion.
+ * Draws each fsync: a thin line from the first write that it covers, a thick line while it runs, and a dot
+ * when it completes.
  */
 export function drawDisk(frame: Frame): void {
   if (frame.nsPerPixel > diskBelowNsPerPixel) return;

@@ -51,6 +51,6 @@ export function download(name: string, content: Blob): void {
   link.href = address;
   link.download = name;
   link.click();
-  // The download has started by then.
+  // Free the object URL after a minute, by which time the browser has started the download.
   setTimeout(() => URL.revokeObjectURL(address), 60_000);
 }

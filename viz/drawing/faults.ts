@@ -1,6 +1,6 @@
 /**
- * Draws the fault lane: labelled flags, placed by priority, and partitions. The data comes from
- * model/faults.ts.
+ * Draws the fault lane at the top of the timeline: a labelled flag for each fault, and a bar for each
+ * partition. The data comes from model/faults.ts.
  */
 import type { Flag } from '../model/flags.ts';
 import { translated, translatedMessage } from '../model/text.ts';
@@ -32,7 +32,7 @@ export function drawFlags(frame: Frame): void {
   const flags = visibleFlags(frame);
   const poles = new Set<number>();
   for (const flag of flags) {
-    // Draw only one pole per pixel and flag kind.
+    // Each flag has a vertical line (its pole). Draw only one pole per pixel column and kind of flag.
     const pole = Math.round(xOf(frame, flag.atNs)) * 8 + rank[flag.kind];
     if (frame.cone === null && poles.has(pole)) continue;
     poles.add(pole);
@@ -79,7 +79,8 @@ function place(frame: Frame, flag: Flag, placed: PlacedFlag[]): void {
   const width = textWidth(context, flagFont(flag), text) + 2 * flagSize.padding;
   if (x + width < 0 || x > frame.width) return;
   const start = Math.max(0, Math.min(x, frame.width - width));
-  // For each line, the x of the previous label, or Infinity if the line has no space here.
+  // For each of the two lines of labels: the x of the nearest label to the left (-1 if none), or Infinity if
+  // this label would overlap another one.
   const before: [number, number] = [-1, -1];
   for (const other of placed) {
     if (start + width + flagSize.gap <= other.x) continue;
@@ -129,7 +130,8 @@ function drawPole(frame: Frame, flag: Flag, y: number, height: number): void {
   context.lineTo(x, y + height);
   context.stroke();
   if (flag.kind === 'violation') {
-    // It concerns every lane, but must not hide what happens on them.
+    // A violation concerns every lane, so extend its line across all of them. The line is translucent so that
+    // it does not hide their events.
     context.strokeStyle = alpha(colorOf(frame, flag), 0.5);
     context.beginPath();
     context.moveTo(x, y + height);

@@ -21,14 +21,19 @@ export interface Frame {
   readonly scrollY: number;
   readonly pixelRatio: number;
   readonly detail: Detail;
-  /** Rows of the messages to draw individually. Empty if too many are in view. */
+  /**
+   * The messages to draw individually, as row indexes into the message table. Empty if too many are in view.
+   */
   readonly messages: readonly number[];
   /** The x positions of the axis ticks. */
   readonly grid: readonly number[];
   readonly nsPerPixel: number;
   /** Selected event, -1 for none. */
   readonly selected: number;
-  /** The hovered or selected operation, or -1. Operations on its key are numbered in linearization order. */
+  /**
+   * The id of the hovered or selected client operation, or -1. All operations on the same key are then
+   * labelled with their position in the linearization order.
+   */
   readonly operation: number;
   /** The selected operation's path through the cluster, or null. */
   readonly path: OperationPath | null;
@@ -105,8 +110,8 @@ export function zoomWindow(
 }
 
 /**
- * The level of detail for messages. The thresholds below are the message counts at which each level stays
- * legible.
+ * How messages are drawn, from a histogram (`density`) to labelled arrows (`labels`). `detailFor` picks the
+ * level by comparing the number of messages in view with the thresholds below.
  */
 type Detail = 'density' | 'traces' | 'arrows' | 'labels';
 
@@ -124,7 +129,7 @@ export function detailFor(messagesInView: number): Detail {
 export const diskBelowNsPerPixel = 400_000;
 
 const veil = 0.74;
-/** Events outside the cone are dimmed but stay visible. */
+/** The opacity of events outside the selected event's causal cone. They are dimmed but stay visible. */
 const outsideAlpha = 0.13;
 
 /** Dims the parts of each lane that are outside the selected event's causal cone. */
@@ -141,7 +146,7 @@ export function drawCone(frame: Frame): void {
   }
 }
 
-/** Returns a message's opacity. */
+/** Returns a message's opacity, which is reduced if a causal cone is shown and the message is outside it. */
 export function messageAlpha(frame: Frame, row: number): number {
   return frame.cone === null || holdsMessage(frame.model, frame.cone, row) ? 1 : outsideAlpha;
 }

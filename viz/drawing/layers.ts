@@ -1,4 +1,7 @@
-/** Composes a frame from layers. The generic layers are defined here, and the others in a module each. */
+/**
+ * Draws one frame of the timeline as a stack of layers. The background, grid and other simple layers are
+ * defined here. The remaining layers have their own modules.
+ */
 import { type RareSort, rareSorts } from '../model/rare.ts';
 import { visitColumns } from '../model/trace.ts';
 import { drawDisk } from './disk.ts';
@@ -12,7 +15,7 @@ import type { Row } from './rows.ts';
 import { drawWatches } from './watches.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** In drawing order, back to front. */
+/** The functions that each draw one layer, in order from back to front. */
 const layers: readonly ((frame: Frame) => void)[] = [
   clearAll,
   drawBackground,
@@ -92,7 +95,10 @@ function drawBackground(frame: Frame): void {
   for (const row of rows.list) context.fillRect(0, row.y + row.height - 1, width, 1);
 }
 
-/** Which type of lane shows each sort of rare event. `single`: also when messages are drawn individually. */
+/**
+ * For each category of rare event, the type of lane on which it is marked. If `single` is false, the mark is
+ * omitted when messages are drawn as individual arrows, because an arrow already shows the event.
+ */
 const marksOf: Readonly<
   Partial<Record<RareSort, { readonly lane: 'member' | 'client'; readonly single: boolean }>>
 > = {
@@ -119,7 +125,8 @@ function drawRareMarks(frame: Frame): void {
       const mark = marksOf[sort];
       if (mark === undefined || (mark.lane === 'member') !== isMachine(row.lane) || (single && !mark.single))
         continue;
-      // Use one path for all marks of a sort: canvas cost is per stroke, not per point.
+      // Use one canvas path for all marks of a category, because the cost of drawing is per stroke, not per
+      // point.
       frame.context.beginPath();
       visitColumns(rare[sort], startNs, endNs, columns, (column) =>
         addMark(frame, row, sort, column * 4 + 2),

@@ -186,7 +186,10 @@ export function drawTraces(frame: Frame): void {
   putImage(frame, image);
 }
 
-/** The weight that a line adds to its pixels, by group. A pixel is opaque from `opaqueAmount` on. */
+/**
+ * The weight that a message's line adds to each pixel that it crosses, indexed by message group. A pixel
+ * becomes fully opaque when its total weight reaches `opaqueAmount`.
+ */
 const amounts = groupNames.map((name) => (name === 'heartbeat' ? 7 : 20));
 const opaqueAmount = 60;
 const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
@@ -207,7 +210,10 @@ const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
  */
 export class PixelLayer {
   private readonly width: number;
-  /** For each row, its edges, encoded as `16 * column + 2 * group`, plus 1 if the line leaves the column. */
+  /**
+   * For each pixel row, the places where a line enters or leaves a column. Each is encoded as `16 * column +
+   * 2 * group`, plus 1 if the line leaves the column.
+   */
   private readonly edges: number[][];
 
   constructor(width: number, height: number) {
@@ -231,7 +237,7 @@ export class PixelLayer {
     }
   }
 
-  /** Writes every pixel, in the format of `packed`. */
+  /** Renders the accumulated lines into `pixels`, as RGBA values in the format that `packed` returns. */
   tone(pixels: Uint32Array, palette: Palette): void {
     const { width } = this;
     const colors = groupNames.map((_, group) => rgbOf(groupColor(palette, group)));
@@ -258,7 +264,8 @@ export class PixelLayer {
 
 const columnWidth = 2;
 /**
- * Stacking order, from the band outwards. Frequent groups come last, so that rare ones stay next to the band.
+ * The order in which message groups are stacked in a histogram bar, from the member's band outwards. Frequent
+ * groups come last, so that rare ones stay next to the band.
  */
 const stackOrder = [1, 2, 3, 4, 0, 5] as const;
 
@@ -299,14 +306,18 @@ function stackOf(frame: Frame, row: Row, direction: 1 | -1, indexes: LaneTraffic
   return { row, direction, sums };
 }
 
-/** Writes pixels directly, because a fully zoomed-out frame has too many bars to draw as paths. */
+/**
+ * Draws one stacked histogram. It writes pixels directly, because a fully zoomed-out frame has too many bars
+ * to draw as canvas paths.
+ */
 function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Stack, most: number): void {
   const base = Math.round(row.center - frame.scrollY) + direction * 13;
   const scale = Math.max(6, row.height / 2 - 16) / Math.log1p(most);
   const pixels = new Uint32Array(image.data.buffer);
   const { width, height } = image;
   const totals = sums.at(-1) as Uint32Array;
-  // The range of steps from the base that lie inside the image. This avoids a bounds check per pixel.
+  // Compute the range of distances from the histogram's baseline, in pixels, that lie inside the image. This
+  // avoids a bounds check per pixel.
   const [first, last] = direction < 0 ? [base + 1 - height, base + 1] : [-base, height - base];
   const reached = new Int32Array(totals.length);
   const shares = new Float64Array(totals).map((total) => (Math.log1p(total) * scale) / total);

@@ -1,6 +1,6 @@
 /**
- * Draws client lanes: operations as bars, the selected operation's path through the cluster, and ticks for
- * notes. The data comes from model/operations.ts and model/notes.ts.
+ * Draws the client lanes: operations as bars, the selected operation's path through the cluster, and a tick
+ * mark for each note that the workload recorded. The data comes from model/operations.ts and model/notes.ts.
  */
 import { Group } from '../model/messages.ts';
 import type { PathStep } from '../model/operation_path.ts';
@@ -43,7 +43,8 @@ export function drawOperations(frame: Frame): void {
         runEnd = Math.max(pixel + 1, Math.ceil(xOf(frame, endNs[at] as number)));
         continue;
       }
-      // Draw one mark per pixel, unless operations are being numbered.
+      // Draw only one thin operation per pixel. The exception is when an operation is hovered or selected,
+      // because the others then show their linearization order.
       if (thin && pixel === thinPixel && status === thinStatus && frame.operation < 0) continue;
       if (thin) {
         thinPixel = pixel;
@@ -114,7 +115,10 @@ interface Box {
   readonly height: number;
 }
 
-/** Draws a bar that is open on the right: the operation may take effect at any later time, or never. */
+/**
+ * Draws an operation whose outcome is unknown. Its bar is open on the right, because it may take effect at
+ * any later time, or never.
+ */
 function drawUnknown(frame: Frame, { x, y, width, height }: Box, tail: number): void {
   const { context, palette } = frame;
   const color = groupColor(palette, Group.client);
@@ -141,7 +145,10 @@ function drawUnknown(frame: Frame, { x, y, width, height }: Box, tail: number): 
   context.setLineDash([]);
 }
 
-/** Draws the dashes as rectangles, because stroking hundreds of dashed lines is slow. */
+/**
+ * Draws a very narrow operation whose outcome is unknown. The dashes are rectangles, because stroking
+ * hundreds of dashed lines is slow.
+ */
 function drawThinUnknown({ context, palette }: Frame, { x, y, width, height }: Box, tail: number): void {
   context.fillStyle = groupColor(palette, Group.client);
   const dash = Math.min(4, width);
@@ -179,7 +186,10 @@ function drawOperationLabel(frame: Frame, operation: Operation, row: Row, barX: 
   context.fillText(text, x, center + 0.5);
 }
 
-/** Returns the space for a bar's label: the longer side of its linearization point. */
+/**
+ * Returns the position and width available for an operation's label. If the linearization point's marker
+ * splits the bar, the label goes in the longer part.
+ */
 function labelSpace(
   frame: Frame,
   operation: Operation,
@@ -194,7 +204,10 @@ function labelSpace(
   return { x: place + 6, room: end - place - 6 };
 }
 
-/** Marks the operation's linearization point, and numbers it if its key is the focused one. */
+/**
+ * Marks the operation's linearization point. If it has the same key as the hovered or selected operation,
+ * also writes its position in the linearization order.
+ */
 function drawLinearizationPoint(frame: Frame, operation: Operation, y: number, height: number): void {
   if (operation.placeNs < 0) return;
   const { context, palette, model } = frame;
@@ -306,7 +319,10 @@ export function drawClientNotes(frame: Frame): void {
   }
 }
 
-/** Writes a machine's log lines, each truncated at the next line or where the process stops. */
+/**
+ * Draws a machine's log lines as text on its lane. Each is truncated where the next one begins or where the
+ * process stops.
+ */
 function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void {
   const { context, model, palette, width, window } = frame;
   const labelFont = font(10.5, 400);
@@ -333,7 +349,10 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
   }
 }
 
-/** A machine's log is drawn above its band. */
+/**
+ * Returns the y at which a lane's notes or log lines are drawn: above the band for a machine, otherwise at
+ * the lane's centre.
+ */
 function noteY({ lane, center }: Row): number {
   return lane.kind === 'machine' ? center - 13 : center;
 }

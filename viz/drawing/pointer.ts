@@ -81,8 +81,8 @@ function formatHitTime(session: Session, picked: HitTarget): string {
 }
 
 /**
- * Lets d3-zoom drive the time window. Changes from the overview or keyboard are written back to its
- * transform.
+ * Lets d3-zoom control the time window. When the overview or the keyboard changes the window, d3-zoom's
+ * transform is updated to match.
  */
 function attachZoom(timeline: Timeline, session: Session): void {
   const { overlay } = timeline;
@@ -151,7 +151,10 @@ export type HitTarget =
 
 const reachPixels = 6;
 
-/** `x` and `y` are relative to the top left corner of the lanes' viewport. */
+/**
+ * Returns the message, operation or other item at a position, or null. `x` and `y` are relative to the top
+ * left corner of the lanes' viewport.
+ */
 export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const laneY = y + frame.scrollY;
   const row = frame.rows.list.find(

@@ -53,13 +53,15 @@ type Root = Selection<SVGSVGElement, unknown, null, undefined>;
 const detailedMax = 9;
 const clientsShown = 6;
 const slots = 8;
-/** The most uncommitted entries to scan back through for the commit index. */
+/**
+ * The maximum number of uncommitted entries to scan back through when looking for the last committed entry.
+ */
 const waitingMax = 32;
 const silenceNsMax = 2e9;
 
 /**
- * The concepts that a beginner has been taught. Each level includes the earlier ones, except that `glance`
- * draws what `leaders` does with everyday words.
+ * How much a beginner has been taught, which limits what is drawn. `copies`, `leaders` and `terms` each add
+ * one concept to the previous level. `glance` draws the same as `leaders`, but labels it with everyday words.
  */
 export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
 
@@ -71,8 +73,8 @@ export function isShown(group: number | undefined, plain: BeginnerLevel | null):
 const returnRevision = argument('return', 'revision');
 
 /**
- * Returns the last successful put that a member had applied after `event`, such as "x = 1", or '' if there is
- * none.
+ * Returns a member's copy of the key right after `event`, such as "x = 1". That is the last successful put
+ * that the member had applied. Returns '' if there is none.
  */
 export function copyAt(
   { trace, lives, progress, operations }: RunModel,
@@ -131,7 +133,7 @@ interface RingView {
   readonly plain: BeginnerLevel | null;
   /** Whether to draw the logs. Default: true. */
   readonly hasLogs?: boolean;
-  /** See `phoneShape`. */
+  /** On a phone, the drawing area's height divided by its width (see `phoneShape`). Otherwise undefined. */
   readonly phone?: number | undefined;
 }
 
@@ -189,7 +191,8 @@ function phonePlan({ machines, logs, isPlain }: RingContents, shape: number): Ri
   const [width, pitch] = [760, { x: 80, y: 38 }];
   const radius = Math.min(isPlain ? 94 : 70, 540 / machines + 2);
   const [margin, below] = [radius + 16, 90 + (logs === 0 ? 0 : 70 + pitch.y * logs)];
-  // With an odd number of machines, none is at the very bottom of the ring.
+  // The ring's height as a multiple of its vertical radius. It is below 2 for an odd number of machines,
+  // because then no machine is at the very bottom.
   const reaches = 1 + (machines % 2 === 0 ? 1 : Math.cos(Math.PI / Math.max(3, machines)));
   const fitting = (width * shape - below - 2 * margin) / reaches;
   const reach = {
@@ -402,7 +405,8 @@ export class Ring {
       const [dx, dy] = [to.x - from.x, to.y - from.y];
       const length = Math.hypot(dx, dy) || 1;
       const [start, end] = [clearOf(from), clearOf(to)];
-      // Each direction uses its own side of the link. A dropped message fades out partway.
+      // Offset the dot sideways, so that messages in opposite directions travel on opposite sides of the
+      // link. A dropped message fades out partway.
       const [along, aside] = [
         (start + (length - start - end) * share * (outcome === Outcome.dropped ? 0.6 : 1)) / length,
         12 / length,
@@ -439,7 +443,7 @@ export class Ring {
       startNs <= atNs && atNs <= endNs;
     const life = model.lives.get(lane.id);
     const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
-    // A leaderless system, such as gossip, has no followers.
+    // In a leaderless system, such as gossip, do not label the machines as followers.
     const hasRoles =
       isEtcdMember(lane) ||
       model.machines.some(
@@ -525,8 +529,8 @@ export class Ring {
   }
 
   /**
-   * Estimates the elapsed fraction of a member's election timeout. Traces do not record timers, so the length
-   * is known only for one that fired.
+   * Estimates the elapsed fraction of a member's election timeout. Traces do not record timers, so the
+   * timeout's length is known only if it expired and started an election.
    */
   private silenceOf(lane: number, sinceNs: number): number {
     const {

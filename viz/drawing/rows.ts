@@ -1,6 +1,7 @@
 /**
- * Vertical layout: the fault lane at the top, then machines, then clients, keys or watches, as the user
- * chooses. The last three functions give positions within a lane that several layers share.
+ * The timeline's vertical layout. The fault lane is at the top, followed by the machines. Below them are
+ * lanes for clients, keys or watches, as the user chooses. The last three functions return positions within a
+ * lane, which several drawing layers need.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';
@@ -17,7 +18,10 @@ export interface Row {
   readonly height: number;
   /** The y of the centre of a member's band or a client's bars. */
   readonly center: number;
-  /** If set, the row shows these operations instead of its client's. */
+  /**
+   * If set, the row shows this subset of operations (such as those on one key) instead of one client's
+   * operations.
+   */
   readonly track?: LowerLane['track'];
   /** If set, the row shows these watches. */
   readonly watches?: LowerLane['watches'];
@@ -117,7 +121,10 @@ export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLa
   return model.clients.map((lane) => ({ lane }));
 }
 
-/** The rows for the calls that machines make. A program can have many calls in progress at once. */
+/**
+ * Returns the rows that show each machine's outgoing calls, by the machine's lane id. A machine may need
+ * several rows, because its program can have many calls in progress at once.
+ */
 export function callLanes(model: RunModel, which: LowerLanes): ReadonlyMap<number, readonly LowerLane[]> {
   return which === 'clients' ? kept(callsOfRun, model, byMachine) : new Map();
 }

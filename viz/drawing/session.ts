@@ -1,6 +1,6 @@
 /**
- * The view state of the open run. Components change it through `Session` and listen for changes, so they do
- * not need to know each other.
+ * Names the part of a `Session` that changed. A session holds the view state of the open run. Components
+ * modify it and listen for its changes, so they do not need to know each other.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { type ShownCone, shownCone } from '../model/cone.ts';
@@ -30,7 +30,7 @@ export type SessionChange =
 const liveWindowNs = 3_000_000_000;
 
 export class Session {
-  /** Replaced whenever a live run advances. */
+  /** The displayed run. The object is replaced whenever a live run advances. */
   model: RunModel;
   /** Whether the run is still in progress, and so has no final verdict. */
   live = false;

@@ -11,13 +11,13 @@ export interface Palette {
   readonly ink: string;
   readonly muted: string;
   readonly faint: string;
-  /** By group number: append, vote, snapshot, read, client, heartbeat. */
+  /** The colour of each message group, in the order append, vote, snapshot, read, client, heartbeat. */
   readonly groups: readonly string[];
   /** The colour of fault marks. `faultText` has the same hue with enough contrast for text. */
   readonly fault: string;
   readonly faultText: string;
   readonly good: string;
-  /** Term colours repeat cyclically, so the term number is also printed. */
+  /** The colours of Raft terms. They repeat cyclically, so the term number is also printed. */
   readonly terms: readonly string[];
   readonly disk: string;
   readonly place: string;
@@ -129,7 +129,7 @@ export class Theme {
     try {
       localStorage.setItem(storageKey, this.name);
     } catch {
-      // The choice still applies, but is not remembered.
+      // localStorage is unavailable. The new theme still applies, but is not remembered for the next visit.
     }
   }
 
@@ -138,7 +138,7 @@ export class Theme {
     this.listeners.push(listener);
   }
 
-  /** Call this when closing a run, or the listeners would keep the run in memory. */
+  /** Removes all listeners. Call this when closing a run, or the listeners would keep the run in memory. */
   clearListeners(): void {
     this.listeners = [];
   }

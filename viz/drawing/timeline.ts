@@ -19,7 +19,10 @@ import { palettes, type Theme } from './theme.ts';
 import { isMachine } from '../model/lanes.ts';
 
 const axisHeight = 30;
-/** The time slice for drawing the first frame of a run that has at least `manyEvents` events. */
+/**
+ * The first frame of a run with at least `manyEvents` events is drawn in slices of this many milliseconds, so
+ * that the browser stays responsive.
+ */
 const pieceMs = 8;
 
 /**
@@ -115,8 +118,8 @@ export class Timeline {
   }
 
   /**
-   * Returns the time that the gutter describes: the cursor, else the playhead, else the selection, else the
-   * window's end.
+   * Returns the time for which the lane labels show each member's role. In order of preference, that is the
+   * cursor's time, the playhead's, the selected event's, or the end of the window.
    */
   private momentNs(frame: Frame): number {
     const { selected, model, cursorNs, playheadNs } = this.session;

@@ -34,7 +34,8 @@ const failedRead: EventFinder = (run, after) => {
 };
 
 /**
- * Returns the violation for the first stale read after the partition. The bug also causes other stale reads.
+ * Returns the violation that reports the first stale read after the partition. It has to be looked up,
+ * because the injected bug also causes other stale reads.
  */
 function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][number] | undefined {
   const read = operationOf(run, thereafter(injected('partition'), stale)(run, -1));

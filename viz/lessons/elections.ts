@@ -143,7 +143,10 @@ export const election: Lesson = {
 
 const campaigns = becomes('candidate');
 
-/** Returns the candidacies that start between a step's question and its answer. */
+/**
+ * Returns the members that become candidates, with their terms, between the event at which a lesson step asks
+ * its question and the event that answers it.
+ */
 function candidaciesOf({ run, at, shown }: Scene): readonly { lane: number; term: number }[] {
   const found = [];
   for (let next = campaigns(run, at); next >= 0 && next <= shown; next = campaigns(run, next))

@@ -1,9 +1,9 @@
 /**
- * Five lessons for readers with no knowledge of Raft. Each step introduces one idea, and the stage shows
- * only the concepts taught so far.
+ * Five lessons for readers with no knowledge of Raft. Each step introduces one idea, and the animation of the
+ * cluster shows only the concepts taught so far.
  *
- * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step asserts
- * what it claims about its run.
+ * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step has an
+ * assertion, which checks that the run really behaves as the text says.
  */
 import { copyAt, plainCall } from '../drawing/ring.ts';
 import { Role } from '../model/members.ts';
@@ -183,7 +183,8 @@ const oneDies: Lesson = {
     {
       title: 'It comes back',
       waits: 'the machine to start again',
-      // At the boot event itself, the stage still shows the machine as down.
+      // Wait for the first fsync after the boot, because at the boot event itself the animation still shows
+      // the machine as down.
       when: thereafter(event('boot'), onItsLane(event('syncDone'))),
       camera,
       text: ({ run, at }) => t`${laneNameAt(run, at)} starts again with its old copy, x = 1.`,

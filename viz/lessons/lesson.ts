@@ -42,7 +42,10 @@ interface LessonRun {
   readonly bugs?: readonly string[];
 }
 
-/** The time window: from `beforeMs` before the awaited event to `afterMs` after the last visible one. */
+/**
+ * The time window that a step displays. It starts `beforeMs` before the event that the step waits for, and
+ * ends `afterMs` after the last event revealed so far.
+ */
 interface Camera {
   readonly beforeMs: number;
   readonly afterMs: number;
@@ -62,7 +65,10 @@ export interface LessonStep {
   /** Completes "Waiting for ...", such as "the leader to crash". */
   readonly waits: string;
   readonly when: EventFinder;
-  /** Also hides the awaited event, because it would give away the answer. */
+  /**
+   * If true, playback stops just before the `when` event, because showing that event would give away the
+   * answer.
+   */
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
   /** Describes the situation. Events after `when` are still hidden. */
@@ -84,7 +90,8 @@ export interface Lesson {
   /** A one-line summary of what the lesson teaches. */
   readonly summary: string;
   /**
-   * Marks a beginner lesson. It opens on a simplified stage at this level, with the viewer's tools hidden.
+   * If set, this is a beginner lesson. It opens on a simplified animation of the cluster that shows only the
+   * concepts of this level, with the viewer's tools hidden.
    */
   readonly plain?: BeginnerLevel;
   readonly runs: readonly LessonRun[];
@@ -118,13 +125,15 @@ export function resolveScenes(lesson: Lesson, runs: readonly RunModel[]): readon
   });
 }
 
-/** A margin that includes the event itself. */
+/**
+ * The time added after a revealed event (1 ms), so that a live run resumed there already includes that event.
+ */
 const afterNs = 1_000_000;
 
 /**
- * Returns the virtual time, in ns, from which each run can continue live. That is just after its last
- * revealed event, but before the workload ends, because a recorded run enters its recovery phase there and a
- * live run does not.
+ * Returns, for each of a lesson's runs, the virtual time in ns from which the learner can continue it live.
+ * That is just after its last revealed event. It is capped below the end of the workload, where a recorded
+ * run starts its recovery phase and so differs from a live run.
  */
 export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: readonly Scene[]): number[] {
   return runs.map((_, at) => {
@@ -156,8 +165,8 @@ export function event(kind: KindName, where: EventPredicate = always): EventFind
 }
 
 /**
- * Applies `second` from the event that `first` finds. It is not named `then`, because `await import()` would
- * treat the module as a Promise.
+ * Chains two finders: `second` searches from the event that `first` finds. It is not named `then`, because
+ * `await import()` would treat the module as a Promise.
  */
 export function thereafter(first: EventFinder, second: EventFinder): EventFinder {
   return (run, after) => {
@@ -166,7 +175,7 @@ export function thereafter(first: EventFinder, second: EventFinder): EventFinder
   };
 }
 
-/** Finds the starting event itself. */
+/** A finder that returns the event at which the search starts. */
 export const itself: EventFinder = (_, after) => after;
 
 /** Returns an event's argument by name. */
@@ -229,7 +238,10 @@ export const itsReturn: EventFinder = (run, after) => {
   return operation?.returnEvent ?? -1;
 };
 
-/** Restricts `find` to the lane of the starting event. */
+/**
+ * Returns a finder that applies `find`, but accepts only events on the same lane as the event at which the
+ * search starts.
+ */
 export function onItsLane(find: EventFinder): EventFinder {
   return (run, after) => {
     const lane = run.trace.lanes[after];
@@ -327,8 +339,8 @@ export function runCommand({ scenario, seed, bugs }: Lesson['runs'][number]): st
 }
 
 /**
- * Returns the display order of a step's choices. It is rotated by a hash of the title, so it is stable but
- * gives no hint.
+ * Returns the display order of a step's answer choices. They are rotated by a hash of the step's title, so
+ * the order is stable but does not reveal the correct choice.
  */
 export function choiceOrder({ title, question: { choices } }: LessonStep): number[] {
   const turn = title.split('').reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 65_521, 0);

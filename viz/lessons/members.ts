@@ -32,7 +32,10 @@ function isolated(run: RunModel): number {
 
 const leaderSaves: EventFinder = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
 
-/** Must match the scenario's settings. */
+/**
+ * The number of entries between snapshots, and the number of entries kept after compaction. Both must match
+ * the settings of the `lesson-snapshot` scenario.
+ */
 const [snapshotCount, kept] = [20, 5];
 const savedAt = (run: RunModel, at: number): number => arg(run, at, 'snapshotSaved', 'index');
 

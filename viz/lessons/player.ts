@@ -44,7 +44,10 @@ export class LessonPlayer {
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
-  /** False if the learner switched to the lanes. The choice persists when a step changes runs. */
+  /**
+   * Whether the cluster animation (the stage) is shown. False if the learner switched to the timeline. The
+   * choice persists when a step displays a different run.
+   */
   private isOnStage = true;
 
   /** Throws LessonError if a step does not match its run. `step` counts from 0. */
@@ -148,7 +151,8 @@ export class LessonPlayer {
       return;
     }
     parts.page.classList.remove('lesson-over');
-    // Show a beginner's text at once, because it defines the terms that appear on the stage.
+    // In a beginner lesson, show the text at once instead of after playback, because it defines the terms
+    // that appear in the animation.
     this.place = { step, chosen: known, arrived: known !== null || this.lesson.plain !== undefined };
     this.panel.render(this.place, scene);
     if (known !== null) {
@@ -206,7 +210,10 @@ export class LessonPlayer {
   }
 }
 
-/** Offsets the curtain from an event, so that the event is clearly on one side of it. */
+/**
+ * The distance between an event and the edge of the curtain that hides the future, so that the event is
+ * clearly either visible or hidden.
+ */
 const marginNs = 300_000;
 const leadNsMin = 15_000_000;
 
@@ -227,17 +234,20 @@ export interface RunParts {
   readonly timeline: Timeline;
   /** The root element of the run's page. */
   readonly page: HTMLElement;
-  /** The sidebar. A guide prepends its panel to it. */
+  /** The sidebar. A lesson or a bug's description inserts its panel at the top. */
   readonly side: HTMLElement;
   /** Writes a message to the ARIA live region. */
   readonly announce: (message: string) => void;
-  /** Configures the stage, and shows it instead of the lanes if `isShown`. */
+  /** Configures the cluster animation (the stage). If `isShown`, displays it instead of the timeline. */
   readonly setStage: (setup: StageSetup, isShown: boolean) => void;
   /** Shows a second run below the first, and returns its session. */
   readonly compareWith: (model: RunModel, name: string) => Session;
 }
 
-/** The learner's position. `chosen` is null before an answer, and -1 after "Show me". */
+/**
+ * The learner's position in a lesson. `chosen` is the index of the chosen answer. It is null until the
+ * learner answers, and -1 if the learner clicked "Show me" instead.
+ */
 interface LessonPosition {
   readonly step: number;
   readonly chosen: number | null;
@@ -390,7 +400,10 @@ class LessonPanel {
     );
   }
 
-  /** Returns the ways to keep exploring, which beginner lessons omit. */
+  /**
+   * Returns the links and hints for exploring the run after the lesson ends. Beginner lessons do not show
+   * them.
+   */
   private nextSteps(): Child[] {
     const { lesson } = this;
     return [
@@ -493,7 +506,10 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
   );
 }
 
-/** Renders a step's checked claim. It is collapsed for beginners, because it repeats the answer. */
+/**
+ * Renders the claim that a step asserts about its run, and whether it holds. In beginner lessons it is
+ * collapsed, because it repeats the answer.
+ */
 function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLElement {
   const [holds, claimText] = [assert.holds(scene), renderText(assert.claim, scene)];
   const mark = h('span', { 'aria-hidden': 'true' }, holds ? '\u2713 ' : '\u2717 ');
@@ -553,7 +569,10 @@ const speakerNotes = new SpeakerNotes();
 
 const sweepMs = 700;
 
-/** Covers all lanes after a given time. It moves smoothly unless the user prefers reduced motion. */
+/**
+ * An overlay that hides everything on the timeline after a given time, so that the learner cannot see the
+ * answer. It moves smoothly unless the user prefers reduced motion.
+ */
 class Curtain {
   private readonly covers: readonly HTMLElement[];
   private readonly session: Session;

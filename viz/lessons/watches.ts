@@ -180,7 +180,10 @@ const overwritten: EventFinder = (run, after) => {
   return noted(prompt, 'v2-watch-event', (what) => what.event.index >= needed + kept)(run, after);
 };
 
-/** Counts the changes to the slow client's key during its absence, as seen by the prompt client. */
+/**
+ * Counts the changes to the slow client's key while that client was not watching. They are taken from the
+ * events of the other client (`prompt`), which misses none.
+ */
 function missed(run: RunModel, { waitIndex, etcdIndex }: V2WatchNote): number {
   let found = 0;
   for (let at = received(prompt)(run, -1); at >= 0; at = received(prompt)(run, at)) {

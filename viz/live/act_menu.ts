@@ -1,4 +1,7 @@
-/** The action menu, and how its target is derived from a pointer position or the selected event. */
+/**
+ * The context menu for injecting faults and sending requests. Also derives the menu's target (a member,
+ * client or link) from a pointer position or the selected event.
+ */
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
@@ -133,13 +136,18 @@ export class ActMenu {
   }
 }
 
-/** The target and time at a position on the timeline. */
+/**
+ * What a position on the timeline refers to: a member, client, link or the whole cluster, and a virtual time.
+ */
 interface TargetAtTime {
   readonly target: Target;
   readonly atNs: number;
 }
 
-/** `x` and `y` are relative to the top left corner of the lanes' viewport. */
+/**
+ * Returns the menu target and the virtual time at a position. `x` and `y` are relative to the top left corner
+ * of the lanes' viewport.
+ */
 export function placeAt(frame: Frame, x: number, y: number): TargetAtTime {
   const atNs = Math.max(0, Math.round(frame.window.startNs + x * frame.nsPerPixel));
   const picked = pick(frame, x, y);

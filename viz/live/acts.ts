@@ -19,7 +19,8 @@ export interface MenuAction {
   readonly group: string;
   readonly actions: readonly FaultAction[];
   /**
-   * If set, choosing the entry opens the request form with these values. `actions` is then only an example.
+   * If set, choosing the entry opens the client request form, filled in with these values. The request is
+   * then built from the form, and `actions` only holds an example of it.
    */
   readonly form?: CallStart;
 }
@@ -27,7 +28,7 @@ export interface MenuAction {
 /** The initial values of the request form. */
 export interface CallStart {
   readonly kind: ClientCall['kind'];
-  /** Counted from 1. */
+  /** The number of the client that sends the request, counted from 1. */
   readonly client: number;
   /** The member to send the request to, or 0 for any. */
   readonly via: number;
@@ -36,8 +37,8 @@ export interface CallStart {
 export type LifeState = 'up' | 'down' | 'paused';
 
 /**
- * The target of an action. Members and clients are network endpoints, and clients are numbered after all
- * machines.
+ * What a menu entry applies to: the cluster, a member, a client or a link. Members and clients are identified
+ * by network endpoint number. Machines are numbered first, then clients.
  */
 export type Target =
   | { readonly kind: 'cluster' }
@@ -95,7 +96,10 @@ export function actsOn(target: Target, shape: ClusterShape): readonly MenuAction
     : acts.filter(({ actions }) => actions.every((action) => builtInFaults.isGeneric(action)));
 }
 
-/** Whether etcd's own faults apply to the target, besides the generic ones. */
+/**
+ * Whether the target is part of etcd. If so, etcd-specific faults apply to it in addition to the generic
+ * faults.
+ */
 function isEtcdTarget(target: Target, shape: ClusterShape): boolean {
   const isEtcd = (endpoint: number): boolean =>
     shape.clients.includes(endpoint) ? shape.hasEtcdClients : shape.etcdMembers.includes(endpoint);
@@ -134,7 +138,10 @@ function inOrder(acts: readonly MenuAction[]): MenuAction[] {
   return acts.toSorted((a, b) => place(a) - place(b));
 }
 
-/** The most common requests. The form offers the others. */
+/**
+ * The most common client requests, which get their own menu entries. The remaining kinds are available only
+ * in the request form.
+ */
 const plainCalls: readonly (readonly [ClientCall, string])[] = [
   [{ kind: 'put', key: 'a', value: '1' }, translatable('put a key')],
   [{ kind: 'get', key: 'a' }, translatable('get a key')],

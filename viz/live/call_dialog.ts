@@ -18,8 +18,8 @@ export class CallDialog {
   private waitsForResponse = true;
 
   /**
-   * `when` is a label such as "Now, at 3.2 s". `isPaused` offers to advance a paused live run until the
-   * response arrives.
+   * Opens the dialog. `when` is a label such as "Now, at 3.2 s". If `isPaused`, the dialog also offers to
+   * advance the paused live run until the response arrives.
    */
   open(
     start: CallStart,
@@ -95,7 +95,7 @@ function named({ names }: ClusterShape, endpoints: readonly number[]): ReadonlyM
 
 type CallKind = ClientCall['kind'];
 
-/** In display order. */
+/** The kinds of request that the form offers, with their labels, in display order. */
 const callKinds: readonly (readonly [CallKind, string])[] = [
   ['put', translatable('put a key')],
   ['get', translatable('get a key')],

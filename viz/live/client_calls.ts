@@ -15,9 +15,12 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 const responseNsMax = 3_000_000_000;
 
 interface ClientCallsHost {
-  /** Applies the actions to the live run now. Resolves to whether any of them applied. */
+  /**
+   * Injects the faults or requests into the live run at its current time. Resolves to true if at least one of
+   * them was applicable.
+   */
   readonly actNow: (actions: readonly FaultAction[]) => Promise<boolean>;
-  /** Opens the dialog that forks the run with these actions. */
+  /** Opens the dialog for forking the run at `atNs` and injecting these faults or requests into the fork. */
   readonly promptFork: (actions: readonly FaultAction[], target: string, atNs: number) => void;
   readonly showError: (description: string) => void;
 }
@@ -34,8 +37,8 @@ export class ClientCalls {
   }
 
   /**
-   * Opens the form. The request goes to `live` now, or, if that is undefined, to a fork of the displayed run
-   * at `atNs`.
+   * Opens the request form. If `live` is given, the request is sent in that live run at its current time.
+   * Otherwise it is sent in a fork of the displayed run at `atNs`.
    */
   open(start: CallStart, shape: ClusterShape, live: LiveRun | undefined, atNs: number): void {
     const moment = formatVirtualTime(Math.round(live?.nowNs ?? atNs));
@@ -76,7 +79,10 @@ type CallAction = Extract<FaultAction, { kind: 'call' }>;
 
 /** A manual request and its result so far. */
 interface CallResult {
-  /** The event to select: the return, else the invocation, else the injection. */
+  /**
+   * The trace event to select when the user clicks the result: the request's return if it has one, otherwise
+   * its invocation, otherwise the event that injected it.
+   */
   readonly event: number;
   readonly description: string;
   readonly result: string;

@@ -16,7 +16,7 @@ interface ForksActions {
   readonly nearest: () => void;
   readonly save: (what: SavedForm) => void;
   readonly link: () => void;
-  /** Compares with a run from a file. */
+  /** Lets the user choose a trace file, and compares the displayed run with it. */
   readonly file: () => void;
 }
 
@@ -136,7 +136,8 @@ export class ForksDialog {
       {},
       h('span', { class: 'quiet' }, moment(each.atNs)),
       h('span', {}, long),
-      // Notes and goals have no effect, so there is no point in removing them.
+      // Notes and reached goals are in the schedule but do not affect the run, so they get no "Leave out"
+      // button.
       isAnnotation(each)
         ? null
         : button(t`Leave out`, t`Leave out: ${long}, at ${moment(each.atNs)}`, () =>

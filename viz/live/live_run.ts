@@ -21,11 +21,14 @@ import { MessageError } from '../../sim/base/message.ts';
 
 // --- Pacing
 
-/** In virtual seconds per wall-clock second. */
+/** The playback speeds that the user can choose, in virtual seconds per wall-clock second. */
 export const speeds: readonly number[] = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
 const usualSpeed = 0.25;
 
-/** Caps the wall time that one tick catches up on, for example after the computer sleeps. */
+/**
+ * The maximum elapsed wall time that one animation frame converts to virtual time. This keeps the run from
+ * jumping ahead, for example after the computer sleeps.
+ */
 const turnMsMax = 200;
 
 /** Returns the virtual time to advance to after `elapsedMs` of wall time. */
@@ -123,7 +126,10 @@ export class LiveRun {
     this.emit('state');
   }
 
-  /** Runs once per animation frame, so the run does not advance in a hidden tab. */
+  /**
+   * Advances the run by the time elapsed since the last call. It is called once per animation frame, so the
+   * run does not advance in a hidden tab.
+   */
   private turn(): void {
     if (!this.running) return;
     requestAnimationFrame(() => this.turn());
@@ -152,7 +158,9 @@ export class LiveRun {
     this.emit('state');
   }
 
-  /** Injects the actions now, and returns how many were applicable. */
+  /**
+   * Injects the faults or requests at the run's current time, and returns how many of them were applicable.
+   */
   async act(actions: readonly FaultAction[]): Promise<number> {
     this.isChanged = true;
     const state = await this.send({ type: 'act', actions });

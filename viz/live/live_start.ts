@@ -5,7 +5,10 @@ import type { RunSpec } from '../model/worker_protocol.ts';
 /** A scenario with no workload and no faults. */
 const emptyCluster = 'empty-cluster';
 
-/** Used with an empty fault schedule for a fault-free cluster whose clients put and get. */
+/**
+ * A scenario whose clients put and get keys. The viewer runs it with an empty fault schedule, to get a busy
+ * cluster without faults.
+ */
 export const busyCluster = 'calm-days';
 
 /** A live run ends after this much virtual time, unless the user finishes it earlier. */
@@ -18,7 +21,7 @@ export interface LiveStart {
   readonly spec: RunSpec;
   /** The virtual time to advance to before showing the run. */
   readonly toNs: number;
-  /** Whether to then keep advancing until there is a leader. */
+  /** Whether to keep advancing after `toNs` until a leader has been elected. */
   readonly toLeader: boolean;
 }
 

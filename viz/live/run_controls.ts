@@ -36,7 +36,10 @@ export interface ControlledRun {
 const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
 
 export class RunControls {
-  /** The elements above the lanes: status messages, a link mismatch warning and the live bar. */
+  /**
+   * The elements above the timeline: status messages, a warning if the run differs from the one that its URL
+   * was made from, and the live run's control bar.
+   */
   readonly top: readonly HTMLElement[];
   /** Dialogs and the menu. */
   readonly layers: readonly HTMLElement[];
@@ -80,8 +83,8 @@ export class RunControls {
   }
 
   /**
-   * Opens the menu for a machine or link on the stage. With `delayMs`, delays that link in both directions
-   * instead.
+   * Opens the menu for a machine or link in the cluster animation. If `delayMs` is set, it opens no menu and
+   * instead delays that link in both directions.
    */
   actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
     const { model } = this.view.session;
@@ -149,8 +152,8 @@ export class RunControls {
   }
 
   /**
-   * Compares with the parent run, or else with the nearest passing run. Calls `fallback` if neither is
-   * possible.
+   * Compares the displayed run with the run that it was forked from. If it is not a fork, compares it with
+   * the most similar passing run. Calls `fallback` if neither is possible.
    */
   compareOr(fallback: () => void): void {
     const { branches, underway } = this.workspace;
@@ -212,8 +215,9 @@ export class RunControls {
   }
 
   /**
-   * Returns the default time for an action: the selected event's, else the window's end if live, else its
-   * middle.
+   * Returns the default time at which to inject a fault. That is the selected event's time. With no
+   * selection, it is the end of the time window in a live run, and the middle of the window in a recorded
+   * run.
    */
   private shownNs(): number {
     const { selected, model, window } = this.view.session;
@@ -381,7 +385,10 @@ class WorkStatus {
   private readonly otherPlace: () => StatusDialog | null;
   private busy = false;
 
-  /** `otherPlace` returns null until the dialog has been created. */
+  /**
+   * `otherPlace` returns the dialog that shows the messages while it is open, or null if that dialog has not
+   * been created yet.
+   */
   constructor(otherPlace: () => StatusDialog | null) {
     this.otherPlace = otherPlace;
   }
@@ -392,8 +399,8 @@ class WorkStatus {
   }
 
   /**
-   * Runs a task, or refuses if one is already running. With `stop`, the user can cancel it without an error
-   * message.
+   * Runs `work` and shows its progress. If a task is already running, asks the user to wait instead. If
+   * `stop` is given, the user gets a Stop button, which cancels the task without an error message.
    */
   attempt(doing: string, work: () => Promise<void>, stop?: AbortController): void {
     if (this.busy) {

@@ -107,7 +107,10 @@ class PackedListError extends Error {
   override readonly name = 'PackedListError';
 }
 
-/** The content of a link's `iv` parameter. */
+/**
+ * The decoded content of a link's `iv` URL parameter: the run's fault schedule and, optionally, its clients'
+ * load.
+ */
 interface PackedList {
   readonly faultSchedule: readonly ScheduledFault[];
   readonly load?: readonly ClientLoad[];

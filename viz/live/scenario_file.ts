@@ -11,8 +11,9 @@ export type SavedText =
   | { readonly kind: 'none'; readonly why: string };
 
 /**
- * Generates a scenario for `detcd run ./FILE` with the same workload and the same faults at the same times.
- * Its name differs, so its seeds produce different random values. Only the trace replays the exact run.
+ * Generates a scenario file for `detcd run ./FILE`, with this run's workload and the same faults at the same
+ * times. Random values depend on the scenario's name, and the new scenario has a different name, so it does
+ * not reproduce this run exactly.
  */
 export function scenarioFile(info: RunInfo, entry: CatalogueEntry, branch: string): SavedText {
   const why = whyNotExportable(info, entry);
@@ -30,8 +31,8 @@ export function scenarioFile(info: RunInfo, entry: CatalogueEntry, branch: strin
 }
 
 /**
- * Generates a Vitest test that reproduces the exact run. It keeps the scenario's name, and so its random
- * values.
+ * Generates a Vitest test that reproduces this run exactly. The test keeps the scenario's name, because the
+ * random values depend on the name as well as the seed.
  */
 export function testFile(info: RunInfo, entry: CatalogueEntry, branch: string): SavedText {
   const why = whyNotExportable(info, entry);
@@ -88,7 +89,8 @@ function scenarioText(
   const workload =
     Object.keys(load).length === 0 ? 'mixedRegisters' : literal(load).replace('{ ', '{ ...mixedRegisters, ');
   const fields = { name, description: info.description, clients, durationMs, ...settings };
-  // The nemesis lists the faults that were triggered, and `knobs` has the values that were drawn.
+  // Replace the random options with this run's outcomes: the generated nemesis injects the faults that were
+  // triggered, and `knobs` holds the values that were drawn.
   const options = { ...etcdOptions, members, membersMin: undefined, triggeredFaults: undefined, knobs };
   return [
     'scenario({',
@@ -104,14 +106,17 @@ function scenarioText(
 }
 
 /**
- * Returns the goals that the nemesis reported. Goals that the original scenario evaluates at the end are left
- * out.
+ * Returns source code for the goals that the nemesis marked as reached during the run. It omits goals that
+ * the original scenario evaluates with a predicate at the end.
  */
 function reportedGoals(info: RunInfo): string[] {
   return info.sometimes.filter(({ goal }) => isReported(info, goal)).map(({ goal }) => literal({ goal }));
 }
 
-/** Returns all goals, each with the outcome that it had in this run. */
+/**
+ * Returns source code for all of the scenario's goals, written so that each is reached exactly if it was
+ * reached in this run.
+ */
 function reachedGoals(info: RunInfo): string[] {
   return info.sometimes.map(({ goal, reached }) =>
     reached && !isReported(info, goal) ? `{ goal: ${literal(goal)}, when: () => true }` : literal({ goal }),

@@ -68,7 +68,10 @@ export class Workspace {
   /** Whether the run came from a local file, so that the URL does not identify it. */
   isDropped = false;
   private readonly host: WorkspaceHost;
-  /** Counts calls of `leave`, to detect navigation during an asynchronous start. */
+  /**
+   * The number of calls to `leave`. `start` compares it before and after its awaits, to detect that the user
+   * navigated away.
+   */
   private left = 0;
   private entries: readonly CatalogueEntry[] | null = null;
 
@@ -201,8 +204,9 @@ export class Workspace {
   }
 
   /**
-   * Finds the nearest passing run (see viz/worker/requests.ts) and adds it without showing it. Throws if
-   * there is none or `stop` aborts.
+   * Finds the most similar passing run, by removing faults or injected bugs from the displayed run (see
+   * viz/worker/requests.ts). Adds it to the fork tree without displaying it. Throws if there is none or
+   * `stop` aborts.
    */
   async nearestPassing(
     nameOf: (without: number) => string,

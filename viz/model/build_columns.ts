@@ -17,8 +17,8 @@ import { byKindOf, ColumnTrace, eventsOf, highestOf } from './trace.ts';
 import { msg } from '../../sim/base/message.ts';
 
 /**
- * Validates every lane id and returns the trace. Later steps allocate memory for each lane up to the highest
- * id.
+ * Checks that every event refers to an existing lane, and returns the trace. The check matters because later
+ * steps allocate memory for each lane id up to the highest.
  */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
@@ -46,7 +46,10 @@ function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
 /** The destination is the first argument of all three kinds of send event. */
 const sendTo = argument('send', 'to');
 
-/** Builds the columns in steps, so that a caller on the main thread can let the browser paint in between. */
+/**
+ * Builds the arrays that the viewer draws from. It yields between steps, so that a caller on the main thread
+ * can let the browser paint.
+ */
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const trace = placed(info, columns);
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);

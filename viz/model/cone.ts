@@ -15,13 +15,19 @@ import type { TraceView } from './trace.ts';
 
 /** The lives (process incarnations) of all lanes, and the links between them. */
 export interface CausalOrder {
-  /** The life of each event. Each event on the fault lane is a separate life. */
+  /**
+   * The life (process incarnation) that each event belongs to. Each event on the fault lane counts as a
+   * separate life.
+   */
   readonly lifeOfEvent: Int32Array;
-  /** The lane of each life. */
+  /** The lane of each life (process incarnation). */
   readonly laneOfLife: Uint16Array;
-  /** The first event of each life. */
+  /** The first event of each life (process incarnation). */
   readonly starts: Int32Array;
-  /** For each life, the event in an earlier life that it follows, or -1. */
+  /**
+   * For each life (process incarnation), the event before the restart on which it causally depends, such as
+   * the last durable write. -1 if there is none.
+   */
   readonly links: Int32Array;
 }
 
@@ -47,7 +53,10 @@ interface Disk {
 interface Walker {
   life: number;
   disk: Disk;
-  /** The event that the next life follows (-1 for none), or -2 while the current life is running. */
+  /**
+   * The event on which the process will causally depend after its next restart, or -1 for none. It is -2
+   * (`goesOn`) while the process is still running.
+   */
   next: number;
 }
 
@@ -181,7 +190,10 @@ export function causalOrder(trace: TraceView, memberLanes: readonly number[]): C
   };
 }
 
-/** An event's causal past and future, as two cutoffs per life. */
+/**
+ * An event's causal past and future. For each life (process incarnation), it stores where the past ends and
+ * where the future starts.
+ */
 export interface Cone {
   readonly event: number;
   /** The maximum number of message hops, or Infinity. */
@@ -202,7 +214,10 @@ export function coneOf(trace: TraceView, order: CausalOrder, event: number, hops
   return { event, hopsMax, pastEnds, futureStarts };
 }
 
-/** Scans backwards. Each event within its life's cutoff raises the cutoff of its cause's life. */
+/**
+ * Computes an event's causal past, and returns its last event in each life (process incarnation). It scans
+ * backwards: whenever an event is in the past, its cause is added to the past too.
+ */
 function wholePast({ causes }: TraceView, order: CausalOrder, event: number): Int32Array {
   const { lifeOfEvent, starts, links } = order;
   const ends = new Int32Array(starts.length).fill(-1);
@@ -240,7 +255,10 @@ function wholeFuture({ causes, length }: TraceView, order: CausalOrder, event: n
   return first;
 }
 
-/** Like `wholePast`, but keeps one row of cutoffs per hop count. */
+/**
+ * Like `wholePast`, but includes only events at most `hopsMax` messages away. It keeps a separate array of
+ * cutoffs for each number of hops.
+ */
 function nearPast(trace: TraceView, order: CausalOrder, event: number, hopsMax: number): Int32Array {
   const { causes } = trace;
   const { lifeOfEvent, laneOfLife, starts, links } = order;
@@ -355,7 +373,7 @@ const orders = new WeakMap<RunModel, CausalOrder>();
 /** Returns a run's causal order, computed on first use and cached. */
 function orderOfRun(model: RunModel): CausalOrder {
   const known = orders.get(model);
-  // A live run's trace grows.
+  // Recompute the cached order if the trace has grown, as it does in a live run.
   if (known !== undefined && known.lifeOfEvent.length === model.trace.length) return known;
   const order = causalOrder(
     model.trace,

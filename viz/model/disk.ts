@@ -64,7 +64,8 @@ class LaneDisk {
   private readonly trace: TraceView;
   private readonly syncs: Columns;
   /**
-   * The start event and first covered write of each running sync. Only the first `open` entries are valid.
+   * For each fsync in progress, its start event and the first write that it covers. Only the first `open`
+   * entries of both arrays are valid.
    */
   private readonly openEvents: number[] = [];
   private readonly openWrites: number[] = [];
@@ -198,7 +199,10 @@ interface RunOfDisks {
   readonly rare: ReadonlyMap<number, RareEvents>;
 }
 
-/** A range of events during which a disk was in one machine. */
+/**
+ * A range of trace events during which a disk was installed in one machine. A disk swap fault starts a new
+ * range.
+ */
 interface Stay {
   readonly lane: number;
   readonly from: number;
@@ -308,7 +312,10 @@ class Replay {
     return fresh;
   }
 
-  /** Syncing a file makes its bytes durable. Syncing a directory makes its entries durable. */
+  /**
+   * Handles the end of an fsync. Syncing a file makes its bytes durable. Syncing a directory makes renames
+   * and removals durable.
+   */
   private synced(path: string, start: number, done: boolean): void {
     const file = this.files.get(path);
     if (file === undefined) {

@@ -31,14 +31,18 @@ export function withRecovery(
   return atNs > (schedule.at(-1)?.atNs ?? 0) ? [...schedule, { atNs, kind: 'heal' }] : schedule;
 }
 
-/** A time range in which the same set of links was cut or held. */
+/**
+ * A time range in which the same set of network links was either dropping messages (cut) or holding them
+ * back.
+ */
 export interface CutSpan {
   readonly startNs: number;
   readonly endNs: number;
-  /** Such as "n1 | n2 n3 n4 n5" or "n1 ↛ n2 n3". */
+  /** The text that describes the partition, such as "n1 | n2 n3 n4 n5" or "n1 ↛ n2 n3". */
   readonly label: string;
   /**
-   * The members to shade: those outside the largest connected group, or else the senders on the cut links.
+   * The members to shade on the timeline: those outside the largest connected group. If all members are still
+   * connected, the senders on the cut links are shaded.
    */
   readonly cutOff: readonly number[];
   /** The sides of the partition. There is only one group if the partition is one-way or partial. */

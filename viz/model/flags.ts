@@ -15,7 +15,7 @@ import type { FaultNames } from '../../sim/faults/registry.ts';
 export interface Flag {
   readonly atNs: number;
   readonly event: number;
-  /** Faults of the same kind and time share one flag. */
+  /** All trace events that this flag stands for. Faults of the same kind and time share one flag. */
   readonly events: readonly number[];
   readonly kind: 'fault' | 'repair' | 'violation' | 'goal' | 'note';
   readonly label: string;
@@ -92,7 +92,10 @@ function annotationFlag(trace: TraceView, event: number, kind: number): Flag {
   };
 }
 
-/** A trace row holds only a property id. This attaches the matching violation from the verdict. */
+/**
+ * Adds the full description from the verdict to each violation's flag. The trace event itself holds only the
+ * id of the violated property.
+ */
 export function withViolations(flags: readonly Flag[], { violations, damage }: Verdict): readonly Flag[] {
   const unmatched = [...violations, ...(damage?.expected ?? [])];
   return flags.map((flag) => {

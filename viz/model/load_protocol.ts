@@ -10,7 +10,10 @@ export type Progress = (status: string) => void;
 /** A request to the load worker to read a trace file. */
 export interface LoadRequest {
   readonly bytes: Uint8Array;
-  /** Whether the worker may send the columns first and report a checksum error afterwards. */
+  /**
+   * Whether the worker may return the parsed run before it has verified the file's checksum. If the checksum
+   * is wrong, an error message follows.
+   */
   readonly mayVerifyLate: boolean;
 }
 

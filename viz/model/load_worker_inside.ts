@@ -5,5 +5,5 @@ const workers = import.meta.glob<new () => Worker>('../worker/load_worker.ts', {
   eager: true,
 });
 
-/** As in `load_worker_class.ts`. */
+/** The worker that reads trace files. It replaces the export of the same name in `load_worker_class.ts`. */
 export const [LoadWorker] = Object.values(workers);

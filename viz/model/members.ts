@@ -14,7 +14,7 @@ export interface RoleSpan {
   readonly event: number;
   readonly role: number;
   readonly term: number;
-  /** Member number, 0 for unknown. */
+  /** The member number of the leader that this member knows of, or 0 if it knows of none. */
   readonly leader: number;
 }
 
@@ -137,9 +137,15 @@ export function firstSpanEndingAfter(spans: readonly { readonly endNs: number }[
   return low;
 }
 
-/** Commit and apply events of a lane, for its state at any event. */
+/**
+ * A member's commit and apply events. They are used to look up its commit index and applied index at any
+ * point in the run.
+ */
 export interface LaneProgress {
-  /** Trace events, ascending. */
+  /**
+   * The indexes of the lane's commit events in the trace, in ascending order. `applies` lists its apply
+   * events likewise.
+   */
   readonly commits: Int32Array;
   readonly applies: Int32Array;
 }
@@ -165,7 +171,7 @@ export function progressByLane(trace: TraceView): ReadonlyMap<number, LaneProgre
 export interface MemberState {
   readonly role: RoleSpan | undefined;
   readonly gap: GapSpan | undefined;
-  /** 0 until the member's first commit event. */
+  /** The member's commit index, or 0 before its first commit event. */
   readonly commit: number;
   readonly applied: number;
   readonly revision: number;

@@ -42,7 +42,7 @@ function messageType(
   return { name, label, group: Group[group], response, preVote };
 }
 
-/** Indexed by raftpb.MessageType. */
+/** The name, label and group of each Raft message type, indexed by raftpb.MessageType. */
 const types: readonly MessageType[] = [
   messageType('MsgHup', translatable('start of an election'), 'vote'),
   messageType('MsgBeat', translatable('heartbeat tick'), 'heartbeat'),
@@ -91,7 +91,7 @@ export interface MessageTable {
   /** The running maximum of `endNs`. Binary search on it finds the first row that may still be in flight. */
   readonly latestEndNs: Float64Array;
   readonly sendEvents: Int32Array;
-  /** -1 while in flight. */
+  /** The event that delivered or dropped each message, or -1 if it is still in flight. */
   readonly endEvents: Int32Array;
   readonly from: Uint16Array;
   readonly to: Uint16Array;
@@ -103,12 +103,15 @@ export interface MessageTable {
   readonly rowOfEvent: Int32Array;
   /** The median latency. A message dropped at the sender is drawn for half of this time. */
   readonly typicalFlightNs: number;
-  /** See `typeOf`. */
+  /** The names of a custom service's message types, to pass to `typeOf`. */
   readonly ownTypes?: readonly string[];
 }
 
 interface Ends {
-  /** For each send event, its first ending event, or 0 for none (event 0 never ends a message). */
+  /**
+   * For each send event, the first event that delivers or drops its message. 0 means none, which is safe
+   * because event 0 cannot be a delivery or a drop.
+   */
   readonly first: Int32Array;
   readonly more: Map<number, number[]>;
   extra: number;
@@ -253,7 +256,7 @@ export function messagesTouching(
 
 /** Time indexes of a lane's sent and received messages, for the density view. */
 export interface LaneTraffic {
-  /** By group number. */
+  /** The times of the sent messages, indexed by message group (see `Group`). */
   readonly sent: readonly TimeIndex[];
   readonly received: readonly TimeIndex[];
 }
@@ -300,7 +303,8 @@ export interface LinkTraffic {
 
 /**
  * Returns the links that have messages in flight right after `event`, sorted by sender and receiver. A
- * message counts until it is delivered or dropped, so one that a partition drops at the sender never counts.
+ * message is in flight until it is delivered or dropped, so a message that a partition drops as it is sent is
+ * never included.
  */
 export function inFlightAt(
   { messages, trace }: { readonly messages: MessageTable; readonly trace: TraceView },
@@ -321,7 +325,10 @@ export function inFlightAt(
   return [...links.values()].sort((a, b) => a.from - b.from || a.to - b.to);
 }
 
-/** Compares event indexes instead of times, because several events can share a timestamp. */
+/**
+ * Whether a message is in flight right after `event`. Compares event indexes instead of times, because
+ * several events can share a timestamp.
+ */
 function isUnderWay(messages: MessageTable, row: number, event: number): boolean {
   const send = messages.sendEvents[row] as number;
   const end = messages.endEvents[row] as number;

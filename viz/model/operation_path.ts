@@ -18,15 +18,15 @@ export interface PathEvent {
 /** The events and messages that served an operation, from its request to its response. */
 export interface OperationPath {
   readonly operation: number;
-  /** Ascending. */
+  /** The events on the path, in trace order. */
   readonly events: readonly PathEvent[];
   /** Rows in the message table. */
   readonly messages: readonly number[];
 }
 
 /**
- * Enough for any entry in a nine-member cluster. The limit keeps long retransmissions from highlighting
- * everything.
+ * The maximum number of events in an operation's path. It is enough for one log entry in a nine-member
+ * cluster, and keeps a long series of retransmissions from highlighting the whole timeline.
  */
 const eventsMax = 400;
 
@@ -85,14 +85,18 @@ function ancestorsOfResponse({ trace }: RunModel, operation: Operation): Readonl
   return chain;
 }
 
-/** Filters out unrelated effects of the same input: other appends, commit index updates and log lines. */
+/**
+ * Whether an event belongs to the operation's path. One input can also have unrelated effects, such as other
+ * appends, commit index updates and log lines, and those are excluded.
+ */
 function isOnPath({ trace }: RunModel, event: number, responseChain: ReadonlySet<number>): boolean {
   const kind = trace.kinds[event] as number;
   if (responseChain.has(event)) return true;
   if (kind === Kind.write || kind === Kind.log || kind === Kind.return) return false;
   const cause = trace.causes[event] as number;
   const causeKind = trace.kinds[cause] as number;
-  // An acknowledgement that completes a quorum triggers much more than this operation's response.
+  // Do not follow the effects of an acknowledgement. If it completes a quorum, it triggers work for many
+  // other operations.
   if (causeKind === Kind.deliver && ackTypes.has(trace.arg(cause, 1))) return false;
   return true;
 }
@@ -135,7 +139,10 @@ function addProgress({ trace, progress, lives }: RunModel, found: Map<number, Pa
   }
 }
 
-/** Returns the position in `events` of the first event from `after` on whose index is at least `index`. */
+/**
+ * Returns the position in `events` of the first commit or apply event that is not before `after` and whose
+ * log index is at least `index`.
+ */
 function firstReaching(trace: RunModel['trace'], events: Int32Array, after: number, index: number): number {
   let at = lowerBound(events, after);
   while (at < events.length && trace.arg(events[at] as number, 0) < index) at++;

@@ -70,7 +70,7 @@ export interface OperationColumns {
   readonly endNs: Float64Array;
   readonly statuses: Uint8Array;
   readonly places: LinearizationPoints;
-  /** Ids ascending, and the row of each. */
+  /** The operation ids in ascending order, for binary search. `rowsById` holds the row of each. */
   readonly sortedIds: Int32Array;
   readonly rowsById: Int32Array;
   readonly rowsByLane: ReadonlyMap<number, Int32Array>;
@@ -136,7 +136,10 @@ export class OperationTable {
   private readonly trace: TraceView;
   private readonly made = new Map<number, Operation>();
   private readonly illegal = new Map<number, Violation>();
-  /** A flag per row, because every frame checks every visible operation. */
+  /**
+   * For each row, 1 if a violation blames the operation. This is an array rather than a map lookup, because
+   * every frame checks every visible operation.
+   */
   private readonly illegalRows: Uint8Array;
 
   constructor(columns: OperationColumns, trace: TraceView, info: RunInfo) {
@@ -236,7 +239,7 @@ export function isWrite(operation: Pick<Operation, 'kind'>): boolean {
 
 /** The linearization points, by row. */
 interface LinearizationPoints {
-  /** -1 if the operation is not linearized. */
+  /** The virtual time of each operation's linearization point, or -1 if it has none. */
   readonly atNs: Float64Array;
   /** The position in the key's order, from 1, or 0 for none. */
   readonly order: Int32Array;
@@ -404,7 +407,10 @@ function formatResult(kind: number, status: number, response: Fields): string {
   }
 }
 
-/** The rows of non-overlapping operations on one key, in invocation order. */
+/**
+ * One horizontal line of a key's lane: operations on that key that do not overlap in time. `rows` are their
+ * rows in the operation table, in invocation order.
+ */
 export interface KeyTrack {
   readonly key: string;
   /** The track's index within its key. Track 0 is labelled with the key. */
@@ -413,8 +419,8 @@ export interface KeyTrack {
 }
 
 /**
- * Only the `keysMax` busiest keys get lanes. Operations that need more than `tracksMax` tracks share the last
- * one.
+ * Only the `keysMax` busiest keys get lanes. A key's concurrent operations are spread over at most
+ * `tracksMax` lines (tracks). If that is not enough, operations overlap on the last track.
  */
 const keysMax = 24;
 const tracksMax = 6;

@@ -1,4 +1,7 @@
-/** Rarely used readers, loaded on demand: the main-thread fallback and the JSON Lines reader. */
+/**
+ * Two rarely used ways to read a trace, loaded on demand: reading on the main thread when no worker is
+ * available, and reading the JSON Lines format.
+ */
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { buildColumns } from './build_columns.ts';

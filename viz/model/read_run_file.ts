@@ -12,8 +12,8 @@ import { MessageError } from '../../sim/base/message.ts';
 let idle: Worker | null = null;
 
 /**
- * Starts the worker while the file is being chosen or fetched. Startup takes about a tenth of the reading
- * time.
+ * Starts the load worker early, while the trace file is still being chosen or fetched. Starting it takes
+ * about a tenth as long as reading a file.
  */
 export function prepareReading(): void {
   idle ??= started();
@@ -22,8 +22,9 @@ export function prepareReading(): void {
 /**
  * Reads a trace file, gzipped or not. Throws an Error with a user-facing message.
  *
- * If `refuse` is given, a large file is returned before its checksums and digest are verified, which is a
- * fifth of the work. If verification then fails, `refuse` is called with the reason.
+ * If `refuse` is given, the run of a large file is returned before its checksums and digest are verified,
+ * because verification is a fifth of the work. If verification later fails, `refuse` is called with the
+ * reason.
  */
 export async function readRunFile(
   bytes: Uint8Array,
@@ -51,7 +52,7 @@ function started(): Worker | null {
   }
 }
 
-/** Resolves to null if no worker can be started. */
+/** Reads a trace file in the load worker. Resolves to null if no worker can be started. */
 function inWorker(
   bytes: Uint8Array,
   progress: Progress,

@@ -29,14 +29,17 @@ export interface RunColumns {
   readonly operations: OperationColumns;
   /** The events that have a flag on the fault lane. */
   readonly flagged: Int32Array;
-  /** The notes of clients and the logs of machines without roles, by lane. */
+  /** The notes recorded by clients, and the log lines of machines that have no Raft role, by lane id. */
   readonly notes: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;
   readonly byKind: Groups;
 }
 
-/** `RunColumns` with accessors. Immutable once built. */
+/**
+ * The run as the viewer's components use it: the data of `RunColumns`, wrapped in objects with lookup
+ * methods. Immutable once built.
+ */
 export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'flagged' | 'byKind'> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;

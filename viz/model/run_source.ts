@@ -109,7 +109,8 @@ export async function fetchTrace(url: string): Promise<Uint8Array> {
 
 type WorkerClass = new () => Worker;
 
-// The glob is empty in a build without the worker. The standalone viewer must not fetch this file.
+// Import the simulator worker. In a build without that worker, the glob matches nothing. The standalone
+// viewer must never fetch the worker's file, because it has to work offline.
 const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
   query: '?worker',
   import: 'default',

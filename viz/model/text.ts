@@ -20,9 +20,14 @@ import type { Property } from '../../sim/trace/violation.ts';
 export type Message = string | ((values: object) => string);
 
 export interface Language {
-  /** Keyed by the English text. A text without an entry is shown in English. */
+  /**
+   * The translations of UI strings, keyed by the English text. A string without an entry is shown in English.
+   */
   readonly messages: Readonly<Record<string, Message>>;
-  /** The simulator's messages and guarantees, keyed by message id or property id. */
+  /**
+   * The translations of the simulator's messages and of its properties' guarantees, keyed by message id or
+   * property id.
+   */
   readonly byId?: Readonly<Record<string, Message>>;
 }
 
@@ -93,7 +98,10 @@ export function formatCount(count: number): string {
   return String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
 }
 
-/** "preCandidate" becomes "pre-candidate", "syncDone" "sync done". */
+/**
+ * Turns a camelCase name into display text: "preCandidate" becomes "pre-candidate", and "syncDone" becomes
+ * "sync done".
+ */
 export function plainName(name: string): string {
   if (name === 'preCandidate') return 'pre-candidate';
   return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

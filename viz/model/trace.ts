@@ -18,9 +18,12 @@ export interface TraceView {
   readonly lanes: Uint16Array;
   /** Index of the event that caused this one, -1 for none. */
   readonly causes: Int32Array;
-  /** The cache of `byKindOf`. */
+  /** The events grouped by kind. `byKindOf` computes this on first use and caches it here. */
   byKind?: Groups | undefined;
-  /** Argument `position` of an event, in the order its kind declares. */
+  /**
+   * Returns argument number `position` of the event at `index`. Each kind of event declares the order of its
+   * arguments.
+   */
   arg(index: number, position: number): number;
   /** Returns the string that an argument refers to, or ''. */
   text(index: number, position: number): string;
@@ -89,7 +92,10 @@ interface RecordedTrace extends TraceView {
   readonly strings: readonly string[];
 }
 
-/** Copies the simulator's trace, without its spare capacity. */
+/**
+ * Copies the simulator's trace into the viewer's columns, leaving out the unused capacity at the end of its
+ * arrays.
+ */
 export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
   const { length, strings } = trace;
   const encoder = new TextEncoder();
@@ -115,11 +121,11 @@ export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
 }
 
 /**
- * Returns the events of the given kinds, in trace order. Do not modify the result: it may be a view of the
- * cache.
+ * Returns the events of the given kinds, in trace order. Do not modify the result, because it may be a view
+ * of a cached array.
  *
- * All callers share one pass over the trace, because each separate loop would start out uncompiled by the
- * JIT.
+ * The trace is grouped by kind once, and all callers share the result. A separate loop in each caller would
+ * be slower, because each would run before the JIT has optimized it.
  */
 export function eventsOf(trace: TraceView, ...names: readonly KindName[]): Int32Array {
   const { starts, flat } = byKindOf(trace);

@@ -14,10 +14,13 @@ export type WatchFlaw = (typeof watchFlaws)[number];
 interface WatchPoint {
   readonly event: number;
   readonly atNs: number;
-  /** The revision of the last event, or the one that the response reported. */
+  /**
+   * The revision of the last event in the response. For a response without events, the revision that it
+   * reported.
+   */
   readonly revision: number;
   readonly kind: 'events' | 'progress' | 'opened' | 'resumed' | 'end';
-  /** The anomalies that could be detected at this point. */
+  /** The anomalies (a gap, a duplicate or an out-of-order event) that this response revealed. */
   readonly flaws: readonly WatchFlaw[];
 }
 

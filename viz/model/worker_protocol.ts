@@ -7,7 +7,7 @@ import type { Violation } from '../../sim/trace/violation.ts';
 /** The inputs that determine a run, given a build. */
 export interface RunSpec {
   readonly scenario: string;
-  /** A decimal integer. */
+  /** The seed, as a decimal integer in a string. */
   readonly seed: string;
   readonly options: LiveOptions;
   /** If set, replaces the scenario's nemesis. */
@@ -21,7 +21,10 @@ export interface LiveOptions {
   readonly durationMs?: number;
   /** The names of the bugs to inject. */
   readonly bugs?: readonly string[];
-  /** The operations that remain after shrinking. Default: the whole workload. */
+  /**
+   * The client operations to run, if shrinking has reduced the workload to a subset. Default: the whole
+   * workload.
+   */
   readonly load?: readonly ClientLoad[];
   /** Knob overrides. Default: as the scenario chooses. */
   readonly knobs?: Knobs;
@@ -38,8 +41,8 @@ interface CatalogueRequest {
 }
 
 /**
- * Request: find a run that passes with one fault removed, trying the latest first, or without the injected
- * bugs.
+ * Request: find a passing run that differs minimally from a failing one. The worker removes one fault at a
+ * time, latest first, and finally tries removing the injected bugs.
  */
 export interface NearestRequest {
   readonly type: 'nearest';
@@ -49,8 +52,8 @@ export interface NearestRequest {
 }
 
 /**
- * The source of faults after a fork, besides manual ones: the recorded schedule, none, or the scenario's
- * nemesis.
+ * Where a forked run's faults come from after the fork point, apart from those that the user injects: the
+ * parent's recorded schedule, nowhere, or the scenario's nemesis.
  */
 export type ForkRest = 'recorded' | 'nothing' | 'nemesis';
 
@@ -139,7 +142,7 @@ export interface TraceSlice {
   readonly kinds: Uint8Array;
   readonly lanes: Uint16Array;
   readonly causes: Int32Array;
-  /** An event's kind determines its number of arguments. */
+  /** The arguments of all new events, concatenated. An event's kind determines how many arguments it has. */
   readonly argumentsFlat: Float64Array;
   /** The new strings as UTF-8. `textEnds` has the end offset of each. */
   readonly textBytes: Uint8Array;
@@ -155,7 +158,9 @@ export interface LiveState {
   readonly nowNs: number;
   /** Whether the workload has ended, so that the run cannot advance. */
   readonly over: boolean;
-  /** The number of requested actions that were applicable. */
+  /**
+   * How many of the faults in an `act` request were applicable and so were injected. 0 for other requests.
+   */
   readonly done: number;
 }
 
@@ -201,7 +206,7 @@ export type WorkerMessage =
 export interface InspectRequest {
   readonly type: 'look';
   readonly spec: RunSpec;
-  /** Counted from 1. */
+  /** The number of the member to inspect, counted from 1. */
   readonly member: number;
   readonly atNs: number;
 }
@@ -214,14 +219,17 @@ export interface MemberInspection {
   readonly requestedNs: number;
   readonly atNs: number;
   /**
-   * The number of events so far. `sum` is their `prefixSum`, which matches the viewer's if the replay is
-   * faithful.
+   * The number of events in the replay up to `atNs`. `sum` is their hash (see `prefixSum`). The viewer
+   * compares it with the hash of its own trace, to verify that the replay matches.
    */
   readonly events: number;
   readonly sum: number;
   readonly process: 'up' | 'paused' | 'starting' | 'down';
   readonly clock: ClockInspection;
-  /** Null while the process is down or recovering from disk. */
+  /**
+   * The member's Raft state. It and the three fields below are null while the process is down or recovering
+   * from disk.
+   */
   readonly raft: RaftInspection | null;
   readonly store: StoreInspection | null;
   readonly watches: WatchesInspection | null;
@@ -240,7 +248,10 @@ export interface ClockInspection {
 export interface RaftInspection {
   readonly role: string;
   readonly term: number;
-  /** Member numbers, 0 for none. */
+  /**
+   * The member that this member voted for, or 0 for none. `leader` and `transferee` are also member numbers,
+   * with 0 for none.
+   */
   readonly vote: number;
   readonly leader: number;
   readonly transferee: number;
@@ -285,7 +296,7 @@ export interface KeyInspection {
     readonly version: number;
     readonly created: number;
     readonly modified: number;
-    /** Hexadecimal, '' for none. */
+    /** The id of the key's lease in hexadecimal, or '' if it has none. */
     readonly lease: string;
   };
   readonly generations: readonly GenerationInspection[];
@@ -307,7 +318,9 @@ export interface WatchesInspection {
 }
 
 export interface WatcherInspection {
-  /** From 1, in the order in which the streams were opened. */
+  /**
+   * The number of the watcher's stream. Streams are numbered from 1, in the order in which they were opened.
+   */
   readonly stream: number;
   readonly id: number;
   readonly range: string;
@@ -324,7 +337,7 @@ export interface LeasesInspection {
 }
 
 interface LeaseInspection {
-  /** Hexadecimal, as etcdctl prints it. */
+  /** The lease id in hexadecimal, as etcdctl prints it. */
   readonly id: string;
   readonly grantedSeconds: number;
   /** The remaining TTL, or null on a member that is not the primary. */
@@ -353,13 +366,19 @@ export interface SwarmReport {
   readonly elapsedMs: number;
   readonly seedsPerMinute: number;
   readonly virtualNs: number;
-  /** The number of runs that a scenario needs before its goals are checked, or 0 if goals are not checked. */
+  /**
+   * The minimum number of runs of a scenario before an unreached goal counts as a failure, or 0 if goals are
+   * not checked.
+   */
   readonly goalRuns: number;
   readonly canary: { readonly bug: string; readonly runs: number; readonly found: number };
   readonly scenarios: readonly ScenarioRow[];
   readonly failures: readonly FailureRow[];
   readonly faults: Readonly<Record<string, number>>;
-  /** How often each failpoint crashed a member. 0 means that it was armed but never fired. */
+  /**
+   * How often each enabled failpoint crashed a member. 0 means that it was enabled in some run but never
+   * fired.
+   */
   readonly failpoints: Readonly<Record<string, number>>;
   readonly failpointsNeverArmed: readonly string[];
   /** The number of runs completed in each wall-clock minute. */
@@ -395,7 +414,10 @@ export interface FailedRun {
   readonly bugs: readonly string[];
   /** The command that reproduces the run. */
   readonly again: string;
-  /** Whether the viewer has the scenario. False for a user's own scenario file. */
+  /**
+   * Whether the viewer has this run's scenario and so can reproduce the run. False for a user's own scenario
+   * file.
+   */
   readonly known: boolean;
 }
 

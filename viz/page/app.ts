@@ -107,7 +107,10 @@ class App {
   private run = '';
   /** Counts loads, so that a slow load cannot replace a newer one. */
   private loads = 0;
-  /** Stops the start page's simulator, so that it does not compete for CPU with the next trace to load. */
+  /**
+   * Aborting this stops the simulator worker that the start page uses, so that it does not compete for CPU
+   * while a trace loads.
+   */
   private starting = new AbortController();
 
   constructor(root: HTMLElement, theme: Theme) {
@@ -210,7 +213,8 @@ class App {
       })
       .catch((error: unknown) => {
         const reason = reasonOf(error);
-        // Keep this load's number, so that a late checksum error can still replace the message.
+        // Pass this load's number instead of starting a new load, so that a checksum error that arrives later
+        // can still replace the error message.
         if (number === this.loads) void this.showStart({ name, reason }, number);
       });
   }

@@ -231,7 +231,8 @@ export function attachKeys(context: CommandContext): () => void {
   const listener = (event: KeyboardEvent): void => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     if (event.target instanceof Element && isTaken(event.target, event.key)) return;
-    // The setting disables only character keys, which speech input can trigger by accident.
+    // The user can turn off single-character shortcuts, which speech input can trigger by accident. Other
+    // keys, such as the arrows, always work.
     if (event.key.length === 1 && !singleKeysOn()) return;
     const name = nameOf(event);
     const found = commands.find(({ keys }) => keys.includes(name));
@@ -261,7 +262,10 @@ function isTaken(target: Element, key: string): boolean {
 
 const storageKey = 'detcd-single-keys';
 
-/** The setting for this session. It also works if localStorage is blocked. */
+/**
+ * Whether the user has enabled single-character shortcuts since the page loaded, or null if unchanged. It is
+ * kept here so that the choice applies even if localStorage is blocked.
+ */
 let chosen: boolean | null = null;
 
 /** Whether single-character shortcuts are enabled. Users must be able to turn them off (WCAG 2.1.4). */
@@ -270,7 +274,7 @@ export function singleKeysOn(): boolean {
   try {
     return localStorage.getItem(storageKey) !== 'off';
   } catch {
-    // localStorage may be blocked.
+    // localStorage may be blocked, so fall back to the default.
     return true;
   }
 }
@@ -280,7 +284,7 @@ export function setSingleKeys(on: boolean): void {
   try {
     localStorage.setItem(storageKey, on ? 'on' : 'off');
   } catch {
-    // The setting still applies, but is not remembered.
+    // localStorage is unavailable. The setting still applies, but is not remembered for the next visit.
   }
 }
 

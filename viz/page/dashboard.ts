@@ -13,7 +13,8 @@ import { MessageError } from '../../sim/base/message.ts';
 const count = (value: number): string => value.toLocaleString('en-US');
 
 /**
- * `address` is the URL of a fleet's report, which trace paths are relative to. It is null for a local file.
+ * The data that the dashboard shows: a swarm's or a fleet's report. For a fleet, `address` is the report's
+ * URL, to which its trace paths are relative. It is null if the report came from a local file.
  */
 export type Report = SwarmReport | (FleetReport & { readonly address: string | null });
 
@@ -122,7 +123,11 @@ function fleetFailure(
   );
 }
 
-/** Renders a swarm's verdict, throughput, failures by signature, goals, failpoints and canary. */
+/**
+ * Renders a swarm's results: the verdict, throughput, failures grouped by signature, goals and failpoints.
+ * Also shows whether the canary was found, which is a bug injected on purpose to prove that the checkers
+ * work.
+ */
 function swarmParts(report: SwarmReport): Child[] {
   const { failures, reasons, passed } = report;
   return [
@@ -356,7 +361,7 @@ export function failedRunAddress({ scenario, seed, members, clients, durationMs,
   return `#${params.toString()}`;
 }
 
-/** "1 h 20 min", "3 min 20 s", "12 s". */
+/** Formats a duration, such as "1 h 20 min", "3 min 20 s" or "12 s". */
 export function spanText(ms: number): string {
   const seconds = Math.round(ms / 1000);
   if (seconds < 60) return `${seconds} s`;

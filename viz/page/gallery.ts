@@ -79,7 +79,10 @@ export function galleryPage(gallery: Gallery): HTMLElement {
   );
 }
 
-/** Translates an exhibit. `check` is left alone, because it is the id that identifies the violation. */
+/**
+ * Translates a known bug's description into the current language. `check` stays untranslated, because it is
+ * the id of the violated property.
+ */
 export function translateExhibit(exhibit: Exhibit): Exhibit {
   const { source, script } = exhibit;
   const translatedFields = ['versions', 'title', 'cause', 'guarantee', 'missed', 'lesson'] as const;

@@ -136,7 +136,10 @@ function rect(y: number, height: number, name: string): Element {
   return svg('rect', { x: 1, y, width: 28, height, rx: 2, class: name });
 }
 
-/** Draws a role's sample in three term colours, because colour shows the term and not the role. */
+/**
+ * Draws the legend's sample of a role's band. It uses three different colours, because on the timeline the
+ * colour shows the term and not the role.
+ */
 function inTerms(y: number, height: number, name: string): Element[] {
   return [0, 1, 2].map((term) =>
     svg('rect', {

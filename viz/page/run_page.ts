@@ -139,14 +139,19 @@ function transportOf(
   return new TransportBar(session, { step, announce });
 }
 
-/** Builds the bar below the lanes. A live run has no playback controls here, because it has the live bar. */
+/**
+ * Builds the bar below the timeline. It omits the playback controls for a live run, which has its own control
+ * bar.
+ */
 function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
   const choice = laneChoice(session);
   const toStage = button(t`Stage`, t`Stage: watch it in slow motion (S)`, stage, 'plain to-stage');
   return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
 }
 
-/** Returns a function that loads the stage on first use and passes it to a callback. */
+/**
+ * Returns a function that loads the cluster animation (the stage) on first use and passes it to a callback.
+ */
 function lazyStage(
   session: Session,
   theme: Theme,
@@ -223,7 +228,7 @@ async function runAddress(workspace: Workspace): Promise<URL> {
   return address;
 }
 
-/** Briefly shows a confirmation. Screen readers get a separate announcement. */
+/** Briefly shows "Link copied". It is hidden from screen readers, which get a separate announcement. */
 function showCopied(): void {
   const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, t`\u2713 Link copied`);
   document.querySelector('.run')?.append(note);
@@ -284,7 +289,7 @@ class LazyDialog {
   }
 }
 
-/** Null until the module has loaded. */
+/** The `RunControls` class, or null until its module has been loaded. */
 let Controls: typeof RunControls | null = null;
 
 /** Loads the run controls. Await this before showing a live run, so that its bar appears immediately. */
@@ -293,7 +298,10 @@ export async function fetchControls(): Promise<typeof RunControls> {
   return Controls;
 }
 
-/** Preload the controls after the first paint, but before the user is likely to need them. */
+/**
+ * The delay before the run controls are preloaded. It is after the first paint, but before the user is likely
+ * to need them.
+ */
 const fetchesAfterMs = 500;
 
 /** A proxy for `RunControls`, which is loaded shortly after the run appears, or on first use. */
@@ -361,7 +369,10 @@ class LazyControls {
     this.use((controls) => controls.compareOr(fallback));
   }
 
-  /** This needs no loading, because a live run's controls are loaded before it is shown. */
+  /**
+   * Pauses or resumes a live run, and returns false if the run is not live. It never has to load the
+   * controls, because they are loaded before a live run is shown.
+   */
   toggleLive(): boolean {
     return this.made?.toggleLive() ?? false;
   }

@@ -24,7 +24,10 @@ export interface SectionHost {
   fail(name: string, reason: string): void;
 }
 
-/** `#swarm=dropped` refers to the most recently dropped result files. */
+/**
+ * The URL fragment `#swarm=dropped` refers to the result files that the user most recently dragged onto the
+ * page.
+ */
 const dropped = 'dropped';
 
 export class SectionRouter {
@@ -82,7 +85,7 @@ export class SectionRouter {
     }
   }
 
-  /** If `isShown`, the step opens with its answer revealed. */
+  /** Opens a lesson at a step. If `isShown`, the step opens with its answer already revealed. */
   private openLesson(id: string, step: number, isShown: boolean): void {
     const lesson = findLesson(id);
     if (lesson === undefined) {
@@ -92,7 +95,7 @@ export class SectionRouter {
     }
     const at = Number.isInteger(step) ? step : 0;
     this.host.whileLoading(translated(lesson.title), async (progress) => {
-      // Preload the stage, or the lanes would flash first.
+      // Preload the cluster animation, or the timeline would appear briefly before it.
       await import('../panels/stage.ts');
       const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
       this.player = this.playerOf(lesson, models, at);

@@ -191,7 +191,8 @@ const aheadNs = 100_000_000;
 const frameMsMin = 30;
 
 /**
- * Animates a live run until the start page closes. It comes last in tab order, and CSS places it at the top.
+ * Runs a simulated cluster and animates it until the start page closes. The animation is appended last, so
+ * that it comes last in tab order, and CSS moves it to the top.
  */
 async function runBehind(place: HTMLElement): Promise<void> {
   const live = await LiveRun.open(behind, null, behindFromNs + aheadNs);
@@ -306,7 +307,10 @@ export function liveAddress(choice: {
   return `#${params.toString()}`;
 }
 
-/** A sentinel option value that cannot be a scenario name. */
+/**
+ * The value of the form's option for a fault-free cluster with client traffic. The `+` keeps it from
+ * colliding with a scenario name.
+ */
 const traffic = '+traffic';
 
 /**

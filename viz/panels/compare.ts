@@ -17,7 +17,7 @@ import { Inspector } from './inspector.ts';
 
 /** The containers for the parts of a comparison. */
 interface ComparePlaces {
-  /** Above the lanes. */
+  /** The container above the timeline, for the banner that describes the first difference. */
   readonly top: HTMLElement;
   readonly lanes: HTMLElement;
   readonly side: HTMLElement;
@@ -218,7 +218,8 @@ function describeDifference(a: RunModel, b: RunModel, at: number): Child[] {
 }
 
 /**
- * By kind and position, whether an argument is a string table index. Those are not comparable across traces.
+ * Whether an event's argument is an index into the string table, by event kind and argument position. Such
+ * indexes differ between traces, so the strings must be compared instead.
  */
 const isText = kindSchemas.map((kind) => kind.args.map((name: string) => textArguments.has(name)));
 

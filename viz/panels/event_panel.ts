@@ -141,7 +141,8 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
   const other = otherEnd(trace, model.messages, effects, event);
   const caused = [...effects.of(event)];
   const more = caused.length - effectsMax;
-  // One input can make a member do several things, and all of them have that input as their cause.
+  // List the other effects of this event's cause. One input can make a member do several things, and all of
+  // them have that input as their cause.
   const siblings = (cause < 0 ? [] : [...effects.of(cause)])
     .filter((effect) => effect !== event && trace.kinds[effect] !== Kind.log)
     .slice(0, siblingsMax);
@@ -325,8 +326,8 @@ const durabilityLabels: Readonly<Record<Durability, string>> = {
 const restMs = 80;
 
 /**
- * Shows a member's log and disk. They need a replay from the start, so this waits until the selection stops
- * changing.
+ * Shows a member's log and disk. Computing them requires a pass over the trace from its start, so it is
+ * delayed until the selection stops changing.
  */
 function storageSections(
   session: Session,

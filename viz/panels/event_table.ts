@@ -266,7 +266,9 @@ function gridOf(columns: readonly string[]): string {
 interface TableFilter {
   readonly lane: number;
   readonly kind: number;
-  /** Only these events, ascending; null for all. */
+  /**
+   * If not null, only these events (in ascending order) can be shown. Used to limit the table to search hits.
+   */
   readonly among: Int32Array | null;
 }
 

@@ -258,7 +258,8 @@ function split(html: string): Template {
 async function base64(blob: Blob): Promise<string> {
   const bytes = new Uint8Array(await blob.arrayBuffer());
   const pieces: string[] = [];
-  // A multiple of three, so that the pieces join without padding.
+  // Encode in pieces whose size is a multiple of three bytes, so that their base64 strings can be joined
+  // without padding.
   const pieceBytes = 3 * 8192;
   for (let at = 0; at < bytes.length; at += pieceBytes)
     pieces.push(btoa(String.fromCharCode(...bytes.subarray(at, at + pieceBytes))));

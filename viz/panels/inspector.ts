@@ -63,7 +63,8 @@ export class Inspector {
     const { session } = this;
     this.body.hidden = false;
     if (session.model.info.verdict.violations.length === 0) return;
-    // If loading fails, the violation's own message is still shown.
+    // Load the panel that explains the violation. Ignore a loading error, because the violation's message is
+    // shown anyway.
     import('./why.ts').then(({ whyPanel }) => this.body.before(whyPanel(session))).catch(() => undefined);
   }
 

@@ -23,8 +23,8 @@ import type {
 import { facts } from './parts.ts';
 
 /**
- * Shows a member picker, the replay's status and the member's state. A hash of the events verifies the
- * replay.
+ * Shows a member picker and the chosen member's internal state, which the worker obtains by replaying the
+ * run. The panel compares a hash of the replayed events with the displayed trace, to verify that they match.
  */
 export class MemberStatePanel {
   private readonly session: Session;

@@ -24,7 +24,8 @@ const marks: readonly { readonly sort: RareSort; readonly y: number }[] = [
 ];
 
 /**
- * Shows message density, leaders and rare events for the whole run. Its brush controls the timeline's window.
+ * Shows message density, leaders and rare events for the whole run. Dragging a range on it (a d3 brush) sets
+ * the timeline's time window.
  */
 export class Overview {
   readonly element: HTMLElement;

@@ -1,7 +1,7 @@
 /**
- * The search field, its query language and the search itself. To search a million events as the user types,
- * each term is matched once against the kinds, lanes, message types and string table, not against each
- * event's description.
+ * The search field, its query language and the search itself. It must search a million events as the user
+ * types. So it does not format and scan each event's description. Instead it matches each search term once
+ * against the names of the event kinds, lanes and message types, and against the string table.
  */
 import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
@@ -173,7 +173,7 @@ const textPositions = kindSchemas.map((kind) =>
   kind.args.flatMap((name: string, position: number) => (textArguments.has(name) ? [position] : [])),
 );
 const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('term'));
-/** By kind: the position of the argument that names an operation, -1 for none. */
+/** For each event kind, the position of the argument that holds an operation id, or -1 if it has none. */
 const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
 const invokeText = argument('invoke', 'text');
 
@@ -242,7 +242,10 @@ export class Finder {
     };
   }
 
-  /** Searches the strings as raw bytes, so that offsets in the blob equal offsets in the string table. */
+  /**
+   * Returns a flag for each string in the trace's string table that contains `word`. It searches the whole
+   * table at once as raw bytes, so that a match's offset identifies its string.
+   */
   private textHits(word: string): Uint8Array {
     const { textEnds } = this.model.trace.columns;
     this.blob ??= this.model.trace.textLetters.toLowerCase();

@@ -30,8 +30,8 @@ const usualRate = 500_000;
 const voteMs = 1000;
 const messageMs = 350;
 /**
- * Above this many operations per second, playback slows down only for votes and faults. Otherwise it would
- * crawl.
+ * Above this many client operations per second, playback slows down only for votes and faults. Slowing down
+ * for every message would make it too slow to watch.
  */
 const calmOperationsMax = 6;
 /** How far a live run is simulated ahead of playback, so that message arrival times are known. */
@@ -161,8 +161,8 @@ interface OpenQuestion {
 }
 
 /**
- * Returns the time at which a lesson pauses for an event. That is just before a delivery, whose effects share
- * its timestamp and often give away the answer.
+ * Returns the virtual time at which a lesson's playback pauses for an event. For a message delivery, it
+ * pauses 1 ns earlier, because the delivery's effects have the same timestamp and often give away the answer.
  */
 export function restNs({ trace }: RunModel, event: number, openQuestion: OpenQuestion | undefined): number {
   return (
@@ -179,7 +179,10 @@ export interface StageSetup {
   readonly openQuestion: () => OpenQuestion | undefined;
 }
 
-/** The longest playback time of a step, except in beginner lessons. Longer steps are sped up. */
+/**
+ * The longest wall time for which one lesson step may play. Longer steps are sped up, except in beginner
+ * lessons.
+ */
 const stepMsMax = 7000;
 
 /** Returns the wall time, in ms, to play from `fromNs` to `toNs`. The result is capped at five minutes. */
@@ -189,10 +192,16 @@ function filmMs(model: RunModel, fromNs: number, toNs: number): number {
   return ms;
 }
 
-/** Dragging a link adds `pulledMs` of delay per pixel, in steps of `pullMin` pixels. */
+/**
+ * Dragging the line between two machines delays their network link by `pulledMs` per pixel dragged. The
+ * distance is rounded down to a multiple of `pullMin` pixels.
+ */
 const [pulledMs, pullMin] = [2, 10];
 
-/** The machine that the user clicked, or its link `to` another machine. Dragging a link sets `delayMs`. */
+/**
+ * What the user clicked in the animation: the machine `lane`, or its network link to the machine `to`. If the
+ * user dragged the link, `delayMs` is the delay to inject.
+ */
 export interface StageTarget {
   readonly lane: number;
   readonly to?: number;
@@ -274,7 +283,10 @@ export class Stage {
   private readonly pictures = h('div', { class: 'ring-pictures' }, h('figure', {}, this.picture));
   private readonly otherPicture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
   private hurry = 1;
-  /** The URL parameters. `t` applies only when the stage first opens. */
+  /**
+   * The parameters of the page's URL. The start time `t` is used only when the animation first opens, and is
+   * then deleted.
+   */
   private readonly params = linkParams(new URL(location.href));
   private atNs = 0;
   private isPlaying = false;
@@ -336,7 +348,10 @@ export class Stage {
     else if (isWanted) this.toggle();
   }
 
-  /** The session of the run that the current step is about. */
+  /**
+   * The session of the run in focus. When a lesson shows two runs side by side, that is the run that its
+   * current step is about.
+   */
   private get looking(): Session {
     return this.pair !== null && this.pair.second.selected >= 0 ? this.pair.second : this.session;
   }
@@ -363,7 +378,7 @@ export class Stage {
     else this.follow();
   }
 
-  /** Switches to the lanes, because the event table is part of that view. */
+  /** Closes the animation and shows the event table, which is available only in the timeline view. */
   private leaveForTable(): void {
     this.toggle();
     this.session.showTable(true);
@@ -499,8 +514,8 @@ export class Stage {
   }
 
   /**
-   * Handles a press on a link. Dragging adds a delay proportional to the distance, and clicking opens the
-   * link's menu.
+   * Handles a pointer press on the line between two machines. Dragging delays that network link in proportion
+   * to the distance, and clicking opens the link's menu.
    */
   private pull({ target, clientX, clientY, button: pressed }: PointerEvent): void {
     const [from, to] = (target instanceof SVGElement ? target.dataset['link'] : undefined)?.split(' ') ?? [];

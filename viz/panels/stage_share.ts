@@ -1,9 +1,9 @@
 /**
- * Shares the stage as a link, QR code, iframe, image or GIF. Everything is generated in the browser. Loaded
- * on first use.
+ * Shares the cluster animation (the stage) as a link, QR code, iframe, image or GIF. Everything is generated
+ * in the browser. Loaded on first use.
  *
- * A GIF has 256 colours and no motion compression. So the palette holds the theme's colours and their
- * antialiased blends, and each frame holds only the bounding box of the changes, with unchanged pixels
+ * A GIF has only 256 colours, so its palette holds the theme's colours and their antialiased blends. A GIF
+ * also has no motion compression, so each frame holds only the rectangle that changed, with unchanged pixels
  * transparent.
  */
 import { generate } from 'lean-qr/nano';
@@ -23,7 +23,7 @@ export interface Film {
   readonly atNs: number;
   /** The latest time that may be shown. */
   readonly endNs: number;
-  /** Null if no URL reproduces the run. */
+  /** A URL that reproduces the run at this time, or null if there is none. */
   readonly link: string | null;
   readonly newsAt: (atNs: number) => string;
   /** Returns the playback position after `elapsedMs` of wall time. */
@@ -113,7 +113,8 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
     return button(kind, t`Save as ${kind}`, () => void save());
   };
   const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
-  // If little of the run lies ahead, as in a live run, default to the preceding seconds.
+  // Choose the clip's default time range. It starts at the current time. If little of the run lies ahead, as
+  // in a live run, it covers the preceding seconds instead.
   const [from, to] = [
     toNs - film.atNs > usualClipNs / 10 ? film.atNs : Math.max(0, toNs - usualClipNs),
     toNs,

@@ -1,6 +1,6 @@
 /**
- * Exports the timeline as an image. The layers redraw it with a pen that writes SVG, which can be rasterized
- * to PNG.
+ * Exports the timeline as an image. The usual drawing code runs again with a `Pen` that records SVG instead
+ * of painting a canvas. The SVG can then be rasterized to PNG.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
@@ -46,7 +46,7 @@ function titleOf({ model, window }: Session, { nsPerPixel, width }: Frame): stri
   return t`${scenario}, seed ${seed}: ${formatShortDuration(nsPerPixel * width)} from ${formatVirtualTime(Math.round(window.startNs))}`;
 }
 
-/** The title, the names of the lanes, and the axis. */
+/** Returns the SVG markup around the lanes: the title, the lane names and the time axis. */
 function margins(session: Session, frame: Frame, title: string): string {
   const { palette, rows, grid, window, nsPerPixel } = frame;
   const pen = new SvgPen(null);
@@ -136,7 +136,10 @@ class SvgPen implements Pen {
 
   // --- Transforms
 
-  /** Resets the translation. SVG does not need the pixel ratio. */
+  /**
+   * Resets the translation. The arguments are ignored, because callers use them only to scale by the device
+   * pixel ratio, which SVG does not need.
+   */
   setTransform(): void {
     this.left = 0;
     this.top = 0;
@@ -185,7 +188,10 @@ class SvgPen implements Pen {
     this.path += 'Z';
   }
 
-  /** The layers draw whole circles only. */
+  /**
+   * Adds a full circle to the path. Start and end angles are not supported, because the timeline never draws
+   * partial arcs.
+   */
   arc(x: number, y: number, radius: number): void {
     const size = short(radius);
     const half = (end: number): string => `A${size} ${size} 0 0 1 ${this.at(end, y)}`;

@@ -15,9 +15,15 @@ import { lowerBound } from '../model/trace.ts';
 /** Debounce time for updating the bar after the view moves. */
 const restMs = 80;
 
-/** The step interval if the user prefers reduced motion. */
+/**
+ * If the user prefers reduced motion, playback advances in jumps at this interval instead of in every
+ * animation frame.
+ */
 const calmStepMs = 500;
-/** Caps the wall time that one tick catches up on, for example after the computer sleeps. */
+/**
+ * The maximum elapsed wall time that one playback tick converts to virtual time. This keeps playback from
+ * jumping ahead, for example after the computer sleeps.
+ */
 const turnMsMax = 200;
 
 interface TransportActions {
@@ -79,7 +85,8 @@ export class TransportBar {
   }
 
   toggle(): void {
-    // A lesson hides this bar along with future events. Ignore the shortcut then.
+    // A lesson hides the playback bar, because playing would reveal future events. Ignore the keyboard
+    // shortcut while it is hidden.
     if (!this.element.checkVisibility()) return;
     if (this.playing) this.pause();
     else this.play();
@@ -162,7 +169,7 @@ export class TransportBar {
     const selectedNs = selected < 0 ? window.startNs : (model.trace.timesNs[selected] as number);
     const nowNs = playheadNs < 0 ? selectedNs : playheadNs;
     const windowNs = window.endNs - window.startNs;
-    // Limit the precision to what the view resolves. More digits would flicker.
+    // During playback, show only as many digits as the zoom level can distinguish. More digits would flicker.
     this.now.textContent =
       playheadNs < 0 ? formatVirtualTime(Math.round(nowNs)) : tickText(nowNs, Math.min(1e8, windowNs / 100));
     this.rate.textContent = t`${formatShortDuration(rateNs(this.playhead.speed, windowNs))} a second`;
@@ -190,12 +197,12 @@ function button(shape: SVGElement, label: string, act: () => void): HTMLButtonEl
 const lookMsMin = 300;
 const lookMsOfRare = 1500;
 const notableSorts: readonly RareSort[] = ['violation', 'crash', 'leader', 'fault', 'campaign', 'snapshot'];
-/** The fraction of the window at which the view starts to scroll. */
+/** The view starts to scroll when the playhead passes this fraction of the time window. */
 const edge = 0.85;
 
 /**
- * The playback position. It moves the selection and the view, and has no clock: the caller passes elapsed
- * time.
+ * The playback position. As it advances, it selects events and scrolls the view. It does not read a clock:
+ * the caller passes in the elapsed wall time.
  */
 export class Playhead {
   speed: Speed = speeds[1] as Speed;

@@ -111,7 +111,8 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     ...operations.map((operation) => responseCause(model, operation)),
     ...violation.evidence
       .filter((event) => event >= 0 && event < trace.length)
-      // The operations are listed above, at their responses.
+      // Skip the invocations of the violation's operations, which are already listed above by their
+      // responses.
       .filter(
         (event) => trace.kinds[event] !== Kind.invoke || !violation.operations.includes(trace.arg(event, 0)),
       )
@@ -129,7 +130,10 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     .toSorted((a, b) => a.event - b.event);
 }
 
-/** In a mixed run, what happened inside etcd explains only the violations of etcd's own properties. */
+/**
+ * Whether a violation is of one of etcd's properties. In a run with several services, events inside etcd are
+ * used to explain only such violations.
+ */
 function concernsEtcd({ info }: RunModel, { id }: Violation): boolean {
   return (
     /^(?:etcd|raft|storage|lease|watch)\//.test(id) ||
@@ -167,7 +171,8 @@ const [recoveredEntries, recoveredSnapshot] = [
 ];
 
 /**
- * Explains the latest restarts between two events at which a member lacked an entry that it had acknowledged.
+ * Explains a lost write. It looks between the events `first` and `last` for the latest restarts after which a
+ * member lacked an entry that it had acknowledged.
  */
 function lostWrite(model: RunModel, first: number, last: number): Cause[] {
   const { trace } = model;
@@ -305,7 +310,10 @@ function blamed({ members }: RunModel, { fields }: Violation): number {
   return members.find((member) => member.name === name)?.id ?? -1;
 }
 
-/** The first commit that reaches the entry that a violation names. */
+/**
+ * Returns the log index that a violation names, and the first event at which any member committed that index
+ * (or -1).
+ */
 function commitOf({ trace }: RunModel, { fields }: Violation): { index: number; commit: number } {
   const index = Number(fields['index']);
   return { index, commit: eventsOf(trace, 'commit').find((event) => trace.arg(event, 0) >= index) ?? -1 };
@@ -328,7 +336,8 @@ function earlyCommit(model: RunModel, violation: Violation): Cause[] {
   const entryAt = (lane: number, event: number) =>
     raftLogAt(model, lane, event, 1000).find((entry) => entry.index === index);
   const early = members.flatMap(({ id, name }) => {
-    // Events from one input are not in causal order: a leader's append may be recorded after its commit.
+    // Also look at later events with the same timestamp. The effects of one input are not recorded in causal
+    // order, so a leader's append may come after its commit.
     const entry =
       entryAt(id, commit) ??
       entryAt(id, lowerBound(trace.timesNs, (trace.timesNs[commit] as number) + 1) - 1);
@@ -431,7 +440,7 @@ function wrongWatch(model: RunModel, violation: Violation, last: number): Cause[
   );
   const [opened] = news;
   if (opened === undefined) return [];
-  // The violation names the missed or misreported change last.
+  // The last change that the violation's message mentions is the one that the watch missed or misreported.
   const revision = Number(
     parts.findLast(({ messageId }) => messageId === 'watch/change')?.fields['revision'],
   );

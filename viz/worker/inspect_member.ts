@@ -27,21 +27,25 @@ import { requestOf } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
 /**
- * The number of paused simulations kept along the run, so that seeking back replays at most an eighth of it.
- * Each holds a cluster in memory.
+ * The number of keyframes: copies of the simulation that are paused at different times of the run. Seeking
+ * backwards resumes from a keyframe, and so replays at most an eighth of the run. Each keyframe holds a whole
+ * cluster in memory.
  */
 const keyframes = 8;
 const sliceNs = 200_000_000;
 
 /**
- * Serves inspection requests for one run. Seeking forward is fast, and so is seeking back once `prepare` has
- * built the keyframes.
+ * Serves inspection requests for one run. Seeking forward is fast. Seeking backwards is also fast once
+ * `prepare` has built the keyframes (copies of the simulation, paused at different times).
  */
 export class MemberInspector {
   private timeline: Timeline | null = null;
   private run = '';
 
-  /** Throws SpecError for a run that this build does not have. */
+  /**
+   * Replays the run to `atNs` and returns the member's state. Throws SpecError if `spec` is invalid, for
+   * example if it names an unknown scenario.
+   */
   inspect({ spec, member, atNs }: InspectRequest): MemberInspection {
     const run = JSON.stringify(spec);
     if (this.timeline === null || run !== this.run) {

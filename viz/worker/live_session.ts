@@ -24,7 +24,10 @@ export class LiveSession {
   private nowNs = 0;
   private over = false;
 
-  /** Throws SpecError, UsageError or ForkError. */
+  /**
+   * Starts the run. With `fork`, first replays the parent run up to the fork point. Throws SpecError,
+   * UsageError or ForkError.
+   */
   constructor(spec: RunSpec, fork: ForkPoint | null) {
     const given = requestOf(spec);
     const request = fork === null ? given : beginningOf(given, fork.recorded, fork.rest);
@@ -81,7 +84,8 @@ export class LiveSession {
   }
 
   /**
-   * Injects the actions at the next nanosecond, which the viewer has not seen yet, before its other events.
+   * Injects the faults 1 ns after the current time, so that they cannot change events that the viewer has
+   * already received. They take effect before any other event at that nanosecond.
    */
   act(actions: readonly FaultAction[]): LiveState {
     if (this.over) return this.state(0);

@@ -20,7 +20,7 @@ async function load({ bytes, mayVerifyLate }: LoadRequest): Promise<void> {
   const raw = await unpack(bytes);
   post({ type: 'progress', status: 'reading' });
   if (looksLikeLines(raw)) {
-    // This reader is fetched only for such a file.
+    // Import the JSON Lines reader lazily, because most trace files do not need it.
     const { readJsonLines } = await import('../model/read_on_page.ts');
     return handOver(readJsonLines(raw));
   }

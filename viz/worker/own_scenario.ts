@@ -1,7 +1,7 @@
 /**
- * The scenario of `detcd view ./FILE`. The command bundles the file as CommonJS, without detcd, and has the
- * worker import it first. It must use the worker's copy of detcd, because services and the runner share
- * classes and state.
+ * Loads the user's own scenario for `detcd view ./FILE`. That command bundles the file as CommonJS, leaving
+ * out detcd itself, and makes the worker import the bundle first. The scenario must use the worker's copy of
+ * detcd, because its services share classes and state with the runner.
  */
 import * as workloads from '../../scenarios/api.ts';
 import * as checkers from '../../sim/api/checkers.ts';

@@ -85,7 +85,10 @@ function handle(request: WorkerRequest): void {
   }
 }
 
-/** Builds keyframes between requests, to speed up the next inspection. */
+/**
+ * Uses idle time between requests to advance the inspector's paused copies of the simulation (keyframes),
+ * which speeds up the next inspection.
+ */
 function prepare(): void {
   if (preparing) return;
   preparing = true;
@@ -96,7 +99,13 @@ function prepare(): void {
 }
 
 function opened(): LiveSession {
-  if (live === null) throw new MessageError(msg('viewer/no-live-run', 'internal error: the worker got a request for a live run, but none has been started'));
+  if (live === null)
+    throw new MessageError(
+      msg(
+        'viewer/no-live-run',
+        'internal error: the worker got a request for a live run, but none has been started',
+      ),
+    );
   return live;
 }
 

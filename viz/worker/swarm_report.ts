@@ -33,7 +33,8 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
 }
 
 /**
- * Counts runs per minute. Files are treated as concurrent shards, and sessions within a file as consecutive.
+ * Counts the runs completed in each minute. Different files are assumed to have run in parallel, as shards of
+ * one swarm. A swarm that was resumed within one file counts as having run without a break.
  */
 function paceOf(files: readonly ResultsFile[]): number[] {
   const minutes: number[] = [];

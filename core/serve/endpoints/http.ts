@@ -133,8 +133,8 @@ function redirect(
     (byte) => `%${hexDigits(byte.charCodeAt(0), 2).toUpperCase()}`,
   );
   response.setHeader('Location', place + query);
-  const headerValue = (place + query).replace(/["<>&']/g, (sign) => htmlEscapes[sign] ?? '');
-  const page = method === 'GET' ? `<a href="${headerValue}">Moved Permanently</a>.\n\n` : '';
+  const escapedLocation = (place + query).replace(/["<>&']/g, (sign) => htmlEscapes[sign] ?? '');
+  const page = method === 'GET' ? `<a href="${escapedLocation}">Moved Permanently</a>.\n\n` : '';
   if (page !== '') response.setHeader('Content-Type', 'text/html; charset=utf-8');
   response.writeHead(301, { 'Content-Length': page.length });
   response.end(page);

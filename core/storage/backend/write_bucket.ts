@@ -122,7 +122,8 @@ export class WriteBucket implements BucketReader {
   delete(key: ByteString): boolean {
     const found = find(this.root, this.pages, key);
     if (found === undefined) return false;
-    if (found.leaf.isBucket(found.index)) throw new AssertionError(`the key ${key} holds a nested bucket, not a value`);
+    if (found.leaf.isBucket(found.index))
+      throw new AssertionError(`the key ${key} holds a nested bucket, not a value`);
     this.writableLeaf(key).removeAt(found.index);
     return true;
   }

@@ -281,7 +281,10 @@ export function currentOrNone(): NodeProcess | null {
 }
 
 export function current(): NodeProcess {
-  if (running === null) throw new Error("internal error: a program's callback ran while the simulator had not scheduled any process");
+  if (running === null)
+    throw new Error(
+      "internal error: a program's callback ran while the simulator had not scheduled any process",
+    );
   return running;
 }
 

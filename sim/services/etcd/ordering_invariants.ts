@@ -775,7 +775,7 @@ export class OrderingInvariants {
   ): void {
     this.checkCounts.watchDelivery++;
     if (responseKey(response) === responseKey(expected)) return;
-    const [given, next] = [sendText(response), sendText(expected)];
+    const [given, next] = [formatWatchUpdate(response), sendText(expected)];
     const description = msg(
       'client/wrong-watch-response',
       '{client} reads {given} from watch {watch}, but the next response was {next}',
@@ -934,7 +934,7 @@ function responseKey(response: WatchUpdate | null): string | null {
   return `events/${response.events.length}/${response.events.at(-1)?.kv.mod_revision}`;
 }
 
-function sendText(response: WatchUpdate | null): StructuredMessage {
+function formatWatchUpdate(response: WatchUpdate | null): StructuredMessage {
   if (response === null) return msg('client/watch-nothing', 'nothing');
   if (response.kind === 'canceled') return msg('client/watch-canceled', 'a cancellation');
   if (response.kind === 'compacted')

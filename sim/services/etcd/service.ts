@@ -198,7 +198,8 @@ export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
 /** Like `findCluster`, but throws UsageError if there is no cluster. */
 export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   const cluster = findCluster(run);
-  if (cluster === null) throw new UsageError('this operation needs a scenario that has etcd() among its machines.');
+  if (cluster === null)
+    throw new UsageError('this operation needs a scenario that has etcd() among its machines.');
   return cluster;
 }
 

@@ -10,7 +10,9 @@ import {
 interface Case {
   readonly head: Record<string, unknown> & { readonly recipe: string };
   readonly good: readonly object[];
-  /** Lines that cause a violation when appended to the valid ones, each with the expected message. */
+  /**
+   * History lines that each cause a violation when appended to the valid lines, with the expected message.
+   */
   readonly violating: readonly (readonly [object, string])[];
 }
 

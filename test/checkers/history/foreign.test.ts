@@ -10,7 +10,7 @@ import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file
 
 const stepsMax = 100_000;
 
-/** Lines as Go's encoder writes them for the suite's own types. */
+/** Returns a put operation as a line of JSON, in the format that etcd's robustness suite writes. */
 const put = (key: string, value: string, call: number, revision: number, error = ''): string =>
   JSON.stringify({
     ClientId: 1,

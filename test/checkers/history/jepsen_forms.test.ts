@@ -10,7 +10,8 @@ const check = (lines: readonly string[]): { form: string; verdict: string; opera
 };
 
 /**
- * A write of 3 and a later read by another client, a cas from 3 to 4 without a response, and a failed cas.
+ * Returns Jepsen events for a write of 3, a compare-and-swap from 3 to 4 that times out, a compare-and-swap
+ * that fails, and a final read that returns `read`.
  */
 const events = (read: string): string[] => [
   '0 :invoke :write 3',
@@ -191,7 +192,10 @@ it.each([
   expect(check(lines.map((event) => `{:process 0 :type ${event}}`)).verdict).toBe(verdict);
 });
 
-/** Builds sequential operations from a verb, a request value and an optional different response value. */
+/**
+ * Builds Jepsen events for sequential operations. Each is given as its function name (`:f`), its request
+ * value and, if different, its response value.
+ */
 function inTurn(...operations: readonly (readonly [string, string, string?])[]): string[] {
   return operations.flatMap(([f, request, response = request]) => [
     `{:process 0, :type :invoke, :f :${f}, :value ${request}}`,
@@ -301,6 +305,6 @@ it('the long fork check scales linearly with the number of reads', () => {
   const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
   expect(check(lines).verdict).toBe('linearizable');
-  // This took 30 s when each read copied all earlier reads.
+  // Performance regression test: this once took 30 s, because each read copied all earlier reads.
   expect(process.cpuUsage(start).user).toBeLessThan(6e6);
 }, 60_000);

@@ -137,7 +137,8 @@ describe('a mangled history', () => {
           expect(['linearizable', 'violation', 'unknown']).toContain(verdict);
         } catch (error) {
           if (!(error instanceof HistoryFormatError || error instanceof HistoryCheckError)) throw error;
-          // Mangling may leave an empty history, which has no line to name.
+          // A format error must name its line. A HistoryCheckError need not, because the corruption may leave
+          // an empty history.
           const where = error instanceof HistoryCheckError ? /^/ : /^line \d+: /;
           expect(error.message).toMatch(where);
           expect(error.message).toMatch(/expected .+, found .+/s);

@@ -178,7 +178,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
   ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
   ['sequential', 'violation', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
-  // As CockroachDB's, TiDB's and Dgraph's tests write it.
+  // The history format of the Jepsen tests for CockroachDB, TiDB and Dgraph.
   ['sequential', 'linearizable', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
   ['sequential', 'violation', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
   [
@@ -210,7 +210,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
     'violation',
     [...whole('add', 0, '[0 0]'), ...whole('add', 0, '[0 1]'), ...whole('read', 0, '[0 nil]', '[0 1 2]')],
   ],
-  // Knossos: registers.
+  // Register histories from Knossos's tests.
   [
     'registers',
     'violation',

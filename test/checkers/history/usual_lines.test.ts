@@ -22,7 +22,7 @@ const lines = writeJsonLines({ operations, watches: [] })
     line.replace(',"call"', ',"client":"c1","call"').replace('}}\n', ',"term":2}}\n'),
   ]);
 
-/** A leading space disables the fast path. */
+/** Parses a line with the general parser. The leading space keeps the fast path from recognizing the line. */
 const ordinarily = (line: string): unknown => parseJsonLines(` ${line}`).operations[0];
 
 it('the fast path parses lines like the general parser', () => {

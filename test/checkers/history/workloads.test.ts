@@ -45,14 +45,14 @@ describe('a history of', () => {
       ['0 done txn [[:append 1 2]]', '0 done txn [[:r 1 [2]]]'],
       '0 done txn [[:r 1 []]]',
     ],
-    // Repeated values.
+    // The same value is written more than once.
     [
       'multi-register',
       ['0 done txn [[:w x 1]]', '0 done txn [[:w x 2]]', '0 done txn [[:w x 1]]', '1 done txn [[:r x 1]]'],
       '1 done txn [[:r x 2]]',
     ],
     ['bank', ['0 done read {0 5, 1 0}'], '0 done read {0 5, 1 nil}'],
-    // Retried after a failure. The failed attempt was not a write.
+    // A write is retried after a failure. The failed attempt must not count as a write.
     [
       'strict-serializable',
       ['0 invoke txn [[:w 1 2]]', '0 fail txn [[:w 1 2]]', '0 done txn [[:w 1 2]]', '0 done txn [[:r 1 2]]'],
@@ -137,13 +137,13 @@ describe('a history of', () => {
     ['counter-bounds', ['0 invoke add 5', '0 fail add 5', '0 done read 0'], '0 done read 5'],
     ['counter-bounds', ['0 done add 1', '0 done read 1'], '0 done read "1"'],
     ['set', ['0 done add 1', '0 done final-read #{1}'], '0 done final-read #{}'],
-    // A version counts writes, including those without a response.
+    // A register's version counts all writes, including those that got no response.
     [
       'registers',
       ['0 invoke write [7 [nil 1]]', '0 info write', '1 invoke write [7 [nil 2]]', '1 ok write [7 [2 2]]'],
       '1 invoke write [7 [nil 3]]\n1 ok write [7 [4 3]]',
     ],
-    // Several tests in one, each with a key.
+    // One history that holds several independent tests, each under its own key.
     [
       'multi-register',
       ['0 done txn [1 [[:write :x 1]]]', '0 done txn [2 [[:read :x 0]]]', '0 done txn [3 [[:read :x nil]]]'],
@@ -300,7 +300,7 @@ it('a register may start as nil or 0, whichever explains the reads, in agreement
         ...(output === undefined ? [] : [{ ns: returnNs, order: 1, text: line('ok', at, input, output) }]),
       ]);
       events.sort((a, b) => a.ns - b.ns || a.order - b.order);
-      // A write that is pending from the start and is never observed.
+      // Prepend a write that never completes and whose value is never read.
       const first = line('invoke', 99, ['write', 9], null);
       return check([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'linearizable';
     },
@@ -309,7 +309,7 @@ it('a register may start as nil or 0, whichever explains the reads, in agreement
 });
 
 describe('without a common clock', () => {
-  /** Each process numbers its own events. */
+  /** Builds a history in which each process numbers its own events, so there is no order across processes. */
   const text = (...events: readonly (readonly [process: number, verb: string, value: string])[]): string => {
     const counts = new Map<number, number>();
     return events

@@ -15,7 +15,7 @@ import { type EtcdOperation, type EtcdRequest, type EtcdResponse, historyOf } fr
 const [lease, ttl] = ['7', 4];
 
 interface World {
-  /** When its last grant or renewal was called. Null if the lease does not exist. */
+  /** When the lease's last grant or renewal was called. Null if the lease does not exist. */
   readonly held: number | null;
   readonly hasKey: boolean;
   readonly revision: number;
@@ -90,7 +90,10 @@ function canBe(left: readonly LeaseCall[], before: World, since: number): boolea
   );
 }
 
-/** In half of the histories the lease expires early or reappears. */
+/**
+ * Generates a small random history of one lease. In half of the histories, the lease expires early or
+ * reappears after it has ended.
+ */
 function smallHistory(draw: Draw): LeaseCall[] {
   const verbs = ['renew', 'renew', 'put', 'put', 'get', 'get', 'revoke'] as const;
   const [count, spread] = [2 + draw(5), 1 + draw(3)];

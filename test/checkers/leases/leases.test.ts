@@ -111,8 +111,9 @@ describe('the expiry deadline of a lease', () => {
   const evident = (operations: EtcdOperation[], slowPpm = 0): string[] =>
     checkLeases({ operations }, { slowPpm }).violations.map(({ guarantee }) => guarantee);
   /**
-   * The lease has a 10 s TTL and was granted at 1 s. The deadline adds an election timeout and the time to
-   * revoke.
+   * Returns an operation at `from` seconds that shows that the lease still exists. The lease has a 10 s TTL
+   * and was granted at 1 s. The checker's deadline for its expiry adds an election timeout and the time to
+   * revoke it.
    */
   const alive = (from: number): EtcdOperation => attach(from, true);
 
@@ -125,7 +126,8 @@ describe('the expiry deadline of a lease', () => {
     expect(found?.message).toContain(
       'found lease 7 alive at 30 s; nothing held it after 17.01 s, and the leader of term 1 was at work for',
     );
-    // Without a renewal the deadline is later, because the leader needs time to apply its log.
+    // Without the renewal of another lease, nothing proves that the leader's lease timers were running. The
+    // checker then allows extra time for the leader to apply its log.
     expect(evident([grant, ...activeLeader(1, 0, 40), alive(22.5)])).toEqual([]);
     expect(evident([grant, ...activeLeader(1, 0, 40), alive(27)])).toEqual(['notImmortal']);
   });

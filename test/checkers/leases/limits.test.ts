@@ -12,7 +12,9 @@ const lease = '7';
 /** The history of one lease under changing leaders, with every step as late as etcd allows. */
 interface LeaseHistory {
   readonly operations: EtcdOperation[];
-  /** The latest time at which the lease can be gone, and the leadership at that time. */
+  /**
+   * The latest time by which the lease must have expired. `reign` is the period of leadership at that time.
+   */
   readonly goneMs: number;
   readonly reign: Reign;
 }
@@ -69,7 +71,7 @@ function leaseHistory(seed: number): LeaseHistory {
       dueMs = Math.max(dueMs, ms + 25 + ttl * 1000);
     }
     if (dueMs > 0 && isThere) last = reign;
-    // The revoke may be lost once and retried.
+    // Add 500 ms for the leader's expiry scan, and 3 s because the revocation may be lost once and retried.
     const goneMs = dueMs + 500 + 3000;
     if (dueMs > 0 && goneMs < untilMs) return { operations, goneMs, reign };
   }
@@ -119,8 +121,9 @@ describe('a lease under changing leaders', () => {
       fc.property(seeds, (seed) => {
         const history = leaseHistory(seed);
         const { goneMs, reign } = history;
-        // Allow for ten responses, the old leader stepping down and applying the log. Then add the TTL, an
-        // election timeout, the grace period and one-second gaps between responses.
+        // Compute a time by which the checker must report a lease that still exists. It allows for ten
+        // responses from the new leader, the old leader stepping down, and applying the log. It then adds the
+        // TTL, an election timeout, the grace period, and one-second gaps between responses.
         const ripeMs = Math.max(reign.fromMs + 10_000, goneMs) + 7000 + electionMs + 8000;
         if (ripeMs > reign.untilMs - 500) return;
         injected++;

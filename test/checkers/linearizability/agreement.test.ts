@@ -94,8 +94,8 @@ function checkAsModel(operations: readonly KvOperation[]): string {
 }
 
 /**
- * Verifies that an explanation is minimal: its operations have no valid order, but do once any one is
- * relaxed.
+ * Verifies that a violation's explanation is minimal. Its operations must have no valid order, but must have
+ * one as soon as the outcome of any one of them is treated as unknown.
  */
 function expectTrue(history: readonly KvOperation[], { key, contradiction, culprit }: Explanation): void {
   const holding = (ids: readonly number[]): KvOperation[] =>
@@ -104,7 +104,8 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
       .map((operation): KvOperation => {
         const { id, input, outcome } = operation;
         const output = outcome.status === 'ok' ? outcome.output : undefined;
-        // An operation that certainly changed nothing is dropped, not relaxed.
+        // An operation that certainly changed nothing is marked as failed, which removes it, instead of being
+        // given an unknown outcome.
         if (!ids.includes(id) && !kvWrites(input, output))
           return { ...operation, outcome: { status: 'fail' } };
         return ids.includes(id) ? operation : { ...operation, outcome: { status: 'unknown' } };

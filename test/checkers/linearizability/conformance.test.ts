@@ -9,7 +9,10 @@ import { checkTextStore, textModel } from '../../../sim/checkers/linearizability
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { hasOracle } from '../../oracle.ts';
 
-/** Recorded histories with known verdicts. DETCD_REQUIRE_ORACLES=1 makes their absence a failure. */
+/**
+ * Checks recorded histories whose verdicts are known. The tests are skipped if the files are missing, unless
+ * DETCD_REQUIRE_ORACLES=1 makes that a failure.
+ */
 const repository = fileURLToPath(new URL('../../..', import.meta.url.replace('/dist/test/', '/test/')));
 const root = resolve(
   repository,

@@ -11,7 +11,10 @@ import { anomalies } from './anomalies.ts';
 
 const file = new URL('./testdata/explanations.txt', sourceUrl());
 
-/** The tests also run compiled; the test data is in the source tree. */
+/**
+ * Returns this file's URL in the source tree, where the test data is, even when the test runs compiled from
+ * dist/.
+ */
 function sourceUrl(): string {
   return import.meta.url.replace('/dist/test/', '/test/');
 }

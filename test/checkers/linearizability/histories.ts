@@ -3,7 +3,10 @@ import type { KvInput, KvOperation, KvOutput } from '../../../sim/checkers/histo
 /** Draws an integer in [0, bound). */
 export type Draw = (bound: number) => number;
 
-/** Mulberry32: a small generator for histories too long for fast-check. */
+/**
+ * Returns a seeded random generator (Mulberry32). It is used for histories that are too long to generate with
+ * fast-check.
+ */
 export function drawFrom(seed: number): Draw {
   let state = seed | 0;
   return (bound) => {
@@ -19,9 +22,9 @@ export interface HistoryShape {
   readonly clients: number;
   readonly keys: number;
   readonly unknownPer1000: number;
-  /** Values come from a pool of this size; 0: every value is unique. */
+  /** The number of distinct values that writes choose from, or 0 to make every value unique. */
   readonly values: number;
-  /** Percentages; the rest are puts. */
+  /** The percentages of gets, compare-and-swaps and deletes. The remaining operations are puts. */
   readonly gets?: number;
   readonly swaps?: number;
   readonly deletes?: number;

@@ -128,7 +128,8 @@ describeSensitivity('the history of revisions that one client receives', {
   check: (history) => checkLinearizability(history, { stepsMax: 100_000 }).violations.map(({ id }) => id),
   mutants: {
     'history/revisions': [
-      // A write reuses the previous revision. A read goes back, or refers to another write.
+      // The mutants: a write reuses the previous revision, a read reports an older revision, and a read
+      // reports the revision of a different write.
       mutateResponse('put', (output, { revision = 0 }) => (revision > 1 ? { ...output, revision } : null)),
       mutateResponse('get', (output, { revision = 0 }) =>
         revision > 1 ? { ...output, revision: revision - 1 } : null,

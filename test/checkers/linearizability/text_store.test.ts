@@ -88,7 +88,7 @@ function realTexts(size: number, seed: number): TextOperation[] {
   });
 }
 
-/** Operations this far apart do not overlap. */
+/** Operations that are at least this many positions apart in the history do not overlap in time. */
 const apart = 3;
 
 function numberOf(part: string | undefined): number {

@@ -84,7 +84,8 @@ it('the call-order pass decides few clients on many keys, and declines what it c
     checkInCallOrder(history, { stepsMax: 0 })?.verdict;
   expect(verdictOf(realHistory(shape, drawFrom(1)))).toBe('linearizable');
   expect(verdictOf(realHistory({ ...shape, operations: 50, revisions: true }, drawFrom(1)))).toBeUndefined();
-  // In reverse order, a get finds nothing although a put had returned.
+  // A get finds nothing although a put had already returned. The two operations are passed to the checker in
+  // reverse order.
   const [put, get] = [0, 1].map((id): KvOperation => ({
     id,
     process: id,

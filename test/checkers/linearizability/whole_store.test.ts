@@ -117,7 +117,7 @@ describe('the whole store by values', () => {
     const report = checkWholeStore(half, { stepsMax: 1000 });
     expect(report?.verdict).toBe('violation');
     expect(report?.explanations[0]?.culprit).toBe(2);
-    // The partition of z is not affected.
+    // The key z is checked independently of a and b, so the violation does not affect it.
     expect(report?.linearizations.map(({ key }) => key)).toEqual(['a, b', 'z']);
     const lease: EtcdOperation = at(
       4,

@@ -14,7 +14,10 @@ const step = fc.oneof(
 );
 const processes = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), { minLength: 2, maxLength: 3 });
 
-/** The definition: some interleaving of the processes explains every response. */
+/**
+ * The brute-force reference: whether some interleaving of the processes' remaining steps explains every
+ * response.
+ */
 function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, number | null>): boolean {
   if (left.every((steps) => steps.length === 0)) return true;
   return left.some(([next, ...rest], at) => {

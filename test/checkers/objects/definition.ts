@@ -51,10 +51,16 @@ export interface Sample<State, Input, Output> extends Definition<State, Input, O
   ) => Partial<RecordedCall<Input, Output>>;
 }
 
-/** With this many choices the object may return any higher number, and the generator picks the next one. */
+/**
+ * If a call has at least this many possible responses, it stands for an object that may return any higher
+ * number, such as an id generator. The history generator then picks the next number.
+ */
 const choicesMax = 7;
 
-/** Generates a real history with some lost responses. Half of the histories get one mutation. */
+/**
+ * Generates a small history from the reference object, with some lost responses. In half of the histories,
+ * one operation is then corrupted.
+ */
 function smallHistory<State, Input, Output>(
   { initial, transitions, inputs, corrupt }: Sample<State, Input, Output>,
   draw: Draw,
@@ -81,7 +87,7 @@ function smallHistory<State, Input, Output>(
   return history.map((each, i) => (i === at ? { ...each, ...corrupt(each, draw) } : each));
 }
 
-/** Asserts that a checker agrees with the definition on many small histories. */
+/** Asserts that a checker and the brute-force reference give the same verdict on many small histories. */
 export function expectAgreement<State, Input, Output>(
   sample: Sample<State, Input, Output>,
   check: (history: readonly RecordedCall<Input, Output>[]) => boolean,
@@ -102,8 +108,8 @@ export function expectAgreement<State, Input, Output>(
 }
 
 /**
- * Like `expectAgreement`, for properties that need no order. `tried` returns a history, the definition's
- * verdict and the checker's verdict.
+ * Like `expectAgreement`, for properties other than linearizability. `tried` returns a history, the
+ * brute-force reference's verdict and the checker's verdict.
  */
 export function expectSame(
   histories: number,

@@ -54,7 +54,8 @@ it.each<readonly [string, readonly Row[], string, string]>([
   ['total-queue', [['dequeue', null, 2]], 'violation', 'took an item that was never enqueued'],
   ['fifo-queue', [...puts, ['dequeue', null, 2]], 'violation', 'dequeue() = 2 by client 2'],
   ['unordered-queue', [...puts, ['dequeue', null, 2]], 'linearizable', ''],
-  // Responses that echo their request are ignored, unless some response differs.
+  // Jepsen responses often just repeat the request's value. The checker ignores such responses, unless at
+  // least one response in the history differs from its request.
   [
     'counter',
     [

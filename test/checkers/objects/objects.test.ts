@@ -41,7 +41,10 @@ const takesOf =
     draw(2) === 0 ? { f: puts, value: at } : { f: takes };
 const maybe = (draw: Draw, { value: put }: ObjectCall): unknown =>
   put !== undefined ? undefined : draw(4) === 0 ? null : draw(7);
-/** Enough higher numbers to cover every one that can be drawn. */
+/**
+ * Returns the eight numbers after `last`. They stand for "any higher number", and cover every number that the
+ * tests can draw.
+ */
 const above = (last: number): number[] => Array.from({ length: 8 }, (_, n) => last + n + 1);
 const holder = (draw: Draw): string => ['a', 'b'][draw(2)] as string;
 const lockCalls = (draw: Draw): ObjectCall => ({
@@ -238,7 +241,8 @@ describe('the search and the fast paths agree with the definition on small histo
   it.each(Object.keys(plain))('%s', (name) => {
     const { initial, transitions, calls, corrupt } = plain[name] as AnyPlain;
     const model = checked[name] as Model<never, ObjectCall, unknown>;
-    // The definition tries eight ids for each lost response, so 100,000 histories would take over a minute.
+    // Run fewer histories for `growingIdsModel`. The brute-force reference tries eight ids for each lost
+    // response, so 100,000 histories would take over a minute.
     const histories = runs(200, name === 'growingIdsModel' ? 30_000 : 100_000);
     const search = searchByModel(model);
     const sample: Sample<unknown, ObjectCall, unknown> = {

@@ -1,6 +1,6 @@
 /**
- * Compares the checks that need no linearization with brute-force definitions over all pairs, subsets and
- * write orders.
+ * Tests the checkers that do not search for a linearization, such as those for sets and counters. Each is
+ * compared with a brute-force reference that tries all pairs, subsets or orders of writes.
  */
 import { describe, it } from 'vitest';
 import type { ObjectOperation } from '../../../sim/checkers/history/operation.ts';
@@ -224,8 +224,8 @@ describe('small histories get the verdict that the definition of the guarantee g
   });
 
   /**
-   * The definition: one log explains all responses. Each sender's messages are in order, consumers see no
-   * gaps, and no message before a polled one is missed.
+   * The brute-force reference requires that a single log explains all responses. Each sender's messages are
+   * in order, consumers see no gaps, and no message before a polled one is missed.
    */
   it('kafka', () => {
     expectSame(histories, (draw) => {

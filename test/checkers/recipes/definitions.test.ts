@@ -38,7 +38,7 @@ import {
 const histories = runs(1000, 100_000);
 const searched = runs(250, 100_000);
 
-/** A null input is a dequeue. */
+/** A reference FIFO queue. A string input enqueues that string, and a null input dequeues. */
 const queue: Sample<readonly string[], string | null, string | null> = {
   initial: [],
   transitions: (held, input) =>
@@ -81,7 +81,8 @@ describe('the checker agrees with the definition on small histories', () => {
       queue,
       (history) => {
         const operations = history.map(queueOperation);
-        // A final dequeue that finds the queue empty is equivalent to `drained`.
+        // Telling the checker that the queue was drained must be equivalent to appending a final dequeue that
+        // finds it empty.
         expect(checkQueue(operations, true).length === 0).toBe(hasOrder(queue, [...history, end]));
         return checkQueue(operations, false).length === 0;
       },
@@ -126,7 +127,7 @@ describe('the checker agrees with the definition on small histories', () => {
         const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
         const byRules = checkPriorities(operations).length + taken.length;
         const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
-        // A history that violates a rule must have no linearization.
+        // If the fast rule-based check finds a violation, the exhaustive search must find one too.
         if (byRules > 0) expect(verdict).toBe('violation');
         return verdict === 'linearizable';
       },
@@ -175,8 +176,8 @@ describe('the checker agrees with the definition on small histories', () => {
       const history = recorded.map((each, at) =>
         at === mutated ? { ...each, reads: [{ key: keys[draw(2)] as string, modRevision: draw(6) }] } : each,
       );
-      // The definition: transactions without a response can fill the other revisions so that every read is
-      // correct.
+      // The brute-force reference: the history is valid if transactions that got no response could account
+      // for the remaining revisions in a way that makes every read correct.
       const fits = (all: readonly (readonly string[])[]): boolean => {
         if (all.length < revisions.length) {
           const own = history.find(
@@ -224,7 +225,10 @@ describe('the checker agrees with the definition on small histories', () => {
   });
 
   it('of permissions', () => {
-    /** One administrator makes sequential changes. A null input is an access attempt. */
+    /**
+     * A reference model of one permission. A boolean input grants or revokes it, and a null input is an
+     * access attempt. One administrator makes all changes, one after another.
+     */
     const permission: Definition<boolean, boolean | null, boolean | null> = {
       initial: false,
       transitions: (allowed, input) => (input === null ? [[allowed, allowed]] : [[null, input]]),
@@ -307,5 +311,5 @@ interface MemberRequest {
   readonly id: string;
 }
 
-/** The resulting members. */
+/** The result of a membership request: the member ids after it, or 'notFound'. */
 type MemberResult = readonly string[] | 'notFound';

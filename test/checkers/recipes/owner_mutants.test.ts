@@ -40,7 +40,8 @@ describeSensitivity('a lock with fencing tokens', {
       returnNs: 10 * n + 2,
       releasedNs: 10 * n + 8,
     })),
-    // Each owner uses its token while it holds the lock, and again after the next owner has.
+    // Each owner uses its fencing token twice: while it holds the lock, and again after the next owner has
+    // used a newer token.
     uses: upTo(size, (n) => [
       { resource: 'l', token: 5 * n, ns: 10 * n + 4, accepted: true },
       { resource: 'l', token: 5 * n, ns: 10 * n + 15, accepted: n === size - 1 },
@@ -97,7 +98,10 @@ describeSensitivity('a lock whose owners are alive', {
   },
 });
 
-/** Enqueues all items in sequence, then dequeues them. A dequeue finds the queue empty before and after. */
+/**
+ * Builds a history that enqueues all items in sequence and then dequeues them. An extra dequeue at the start
+ * and one at the end find the queue empty.
+ */
 function queueOf(size: number): QueueOperation[] {
   const look = (callNs: number): QueueOperation => ({
     kind: 'dequeue',

@@ -90,7 +90,8 @@ describe('a queue', () => {
     expect(checkQueue([none], true)).toEqual([]);
     expect(rules(checkQueue([put('a', 0), none, take('a', 40)], true))).toEqual(['not empty']);
     expect(rules(checkQueue([put('a', 0), none], false))).toEqual(['not empty']);
-    // The item may have been enqueued later, or dequeued earlier.
+    // Finding the queue empty is valid if the item may have been enqueued after that dequeue, or dequeued
+    // before it.
     expect(checkQueue([put('a', 0, 25), none, take('a', 40)], true)).toEqual([]);
     expect(checkQueue([put('a', 0, null), none, take('a', 40)], true)).toEqual([]);
     expect(checkQueue([put('a', 0), none, take('a', 25, 50)], true)).toEqual([]);

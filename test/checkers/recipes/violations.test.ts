@@ -37,7 +37,8 @@ describe('a sole owner', () => {
 
   it('accepts a new owner after the previous session has, or may have, ended', () => {
     expect(checkSoleOwner([hold('b', 7, 10, 20), hold('a', 5, 1, 10)])).toEqual([]);
-    // One hold recorded once per renewal.
+    // The same owner may appear in overlapping records, because its hold on the lock is recorded again at
+    // each lease renewal.
     expect(checkSoleOwner([hold('a', 5, 1, 10), hold('a', 5, 8, 17), hold('b', 7, 17, 20)])).toEqual([]);
   });
 

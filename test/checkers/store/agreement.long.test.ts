@@ -103,14 +103,15 @@ describe('revisions that no response claims', () => {
     [22, 20_000, 100],
     [118, 20_000, 100],
     [7, 80_000, 100],
-    // With this many keys, the search samples the candidates.
+    // With this many keys, the search considers only a sample of the candidate writes for each revision.
     [2, 40_000, 40_000],
   ] as const;
   it.each(sizes.slice(0, runs(1, sizes.length)))(
     'take about one step each: seed %i, %i operations, %i keys',
     (seed, operations, keys) => {
-      // Earliest deadline first alone needs 109 and 14 steps per slot for the first two, because keys have
-      // unchanged intervals.
+      // The search must assign writes without a response to the revisions that no response accounts for.
+      // Earliest deadline first alone would need 109 and 14 steps per revision for the first two cases,
+      // because reads prove that keys were unchanged over some intervals.
       const size = { ...shape, operations, clients: 50, keys, unknownPer1000: 50, rich: false };
       const packed = new PackedHistory(operations);
       recordStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed), (operation) =>
@@ -128,7 +129,8 @@ describe('revisions that no response claims', () => {
     ['who can be there by then is planned for it', 32, 100],
     ['a key that no operation can delete before it is seen to be absent is not put', 24, 50],
   ])('are filled when a fifth of the operations have no response, for %s', (_why, seed, clients) => {
-    // Without the candidate heuristics, 20,000 steps are not enough.
+    // Without the heuristics that choose among candidate writes, the search would need more than 20,000
+    // steps.
     const size = { ...shape, operations: 4000, clients, keys: 100, unknownPer1000: 200, rich: false };
     const operations = realStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed));
     const { verdict } = checkStore({ operations, watches: [] }, { stepsMax: 2000 });
@@ -181,7 +183,8 @@ describe('histories of single keys with revisions', () => {
         { operations: history.map(toEtcdOperation), watches: [] },
         { stepsMax: 100_000 },
       );
-      // Injected reads and writes carry no revisions, so only the check by values applies.
+      // Skip histories that the store check cannot handle. The injected reads and writes carry no revisions,
+      // so only the per-key check of values applies to them.
       if (report.verdict === 'inapplicable') continue;
       expect(report.verdict, `seed ${seed}`).toBe(wanted);
       seen[wanted as keyof typeof seen]++;

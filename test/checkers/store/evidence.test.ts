@@ -80,7 +80,8 @@ describe('the previous pair of a change', () => {
     const report = check(operations, [watch]);
     expect(report.order()).toEqual(order);
     expect(checkWatches({ operations, watches: [watch] }, report.changes()).verdict).toBe('passed');
-    // An event that no order explains is a watch violation, so the store check ignores it.
+    // A watch event that no order of operations explains is reported by the watch checker, so the store check
+    // must ignore it.
     const mutated = { ...event, prevKv: { ...prevKv, value: 'z' } };
     const target = {
       ...watch,
@@ -122,7 +123,7 @@ describe('reads of older states in a txn', () => {
     [2, 'b', 'violation'],
     [3, 'a', 'violation'],
     [3, null, 'violation'],
-    // A txn cannot read its own revision.
+    // A txn cannot read at the revision that it creates itself.
     [4, 'c', 'violation'],
   ])('at revision %i returning %s: %s', (revision, value, verdict) => {
     expect(check(txn(revision, value)).verdict).toBe(verdict);

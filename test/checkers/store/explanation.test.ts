@@ -114,7 +114,8 @@ describe('explanations by revisions', () => {
       .get(500, 510, 'k0', 'v36', 38, 38)
       .get(520, 530, 'k1', 'v37', 39, 41)
       .check();
-    // The last write had returned revision 41 before the first read, which saw 38: one edge is enough.
+    // The last write returned revision 41 before the first read began, yet that read saw revision 38. So the
+    // explanation needs only these two operations and one ordering edge.
     expect(violation?.culprit).toBe(41);
     expect(violation?.contradiction.length).toBe(2);
     expect(violation?.smallest).toBe(true);

@@ -39,7 +39,10 @@ function matched(jobs: readonly Job[], preferred: number): Matching {
   return matching;
 }
 
-/** A job with up to three disjoint ranges of places. */
+/**
+ * Generates a job for the matching problem. It may be assigned to any place within up to three disjoint
+ * ranges.
+ */
 const job: fc.Arbitrary<Job> = fc.record({
   stretches: fc.uniqueArray(fc.nat(places), { minLength: 2, maxLength: 6 }).map((ends) => {
     const sorted = ends.toSorted((a, b) => a - b);

@@ -24,8 +24,8 @@ export function hasStoreOrder(
 }
 
 /**
- * Whether one member serves the request locally: a serializable range, or a txn with nothing else in it
- * (etcd: isTxnSerializable).
+ * Whether one member serves the request locally, so that the result may be stale. That is true of a
+ * serializable range, and of a txn that contains only such ranges (etcd: isTxnSerializable).
  */
 export function mayBeOld(input: EtcdOperation['input']): boolean {
   if (input.kind === 'range') return input.serializable === true;

@@ -16,9 +16,12 @@ export interface StoreShape {
   readonly clients: number;
   readonly keys: number;
   readonly unknownPer1000: number;
-  /** Values come from a pool of this size; 0: every value is unique. */
+  /** The number of distinct values that writes choose from, or 0 to make every value unique. */
   readonly values: number;
-  /** Percentages of puts, gets, compare-and-swaps, deletes; the rest are the others (`rich`), or gets. */
+  /**
+   * The percentages of puts, gets, compare-and-swaps and deletes. The remaining operations are those that
+   * `rich` enables, or more gets if it is false.
+   */
   readonly puts: number;
   readonly gets: number;
   readonly swaps: number;
@@ -28,7 +31,9 @@ export interface StoreShape {
    * or lease.
    */
   readonly rich: boolean;
-  /** Some of the ranges of rich histories sort, filter, or show keys only, in txns and outside. */
+  /**
+   * With `rich`, makes some range requests sort, filter or return only keys, both inside and outside txns.
+   */
   readonly sorts?: boolean;
   /** Restricts the `rich` operations to leases. */
   readonly leases?: boolean;
@@ -94,7 +99,7 @@ class Requests {
     if (this.shape.sorts === true && draw(3) === 0) return this.special();
     switch (draw(this.shape.leases === true ? 3 : 14)) {
       case 0:
-        // Some lease ids are granted again, whether or not they still exist.
+        // Sometimes grant a lease id that was used before, whether or not that lease still exists.
         return { kind: 'leaseGrant', lease: draw(3) === 0 ? lease() : String(++this.granted) };
       case 1:
         return { kind: 'leaseRevoke', lease: lease() };
@@ -212,7 +217,7 @@ class Requests {
           const { revision: _, ...range } = this.special();
           return range;
         }
-        // A key may be changed once in a txn.
+        // A txn may change each key only once, so read the key instead if it is already written.
         if (keys.has(each)) return { kind: 'range', key: each };
         keys.add(each);
         return kind === 2

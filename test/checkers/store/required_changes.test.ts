@@ -8,7 +8,10 @@ import { Slots } from '../../../sim/services/etcd/checkers/store/slots.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from './real_store.ts';
 
-/** Derives the facts of a history with initial revision 1, so that slot n is revision n + 1. */
+/**
+ * Runs the store checker's preprocessing on a history whose initial revision is 1, so that slot n stands for
+ * revision n + 1.
+ */
 function known(operations: readonly EtcdOperation[]): { plan: PackedHistory; slots: Slots; facts: KeyFacts } {
   const plan = new PackedHistory(operations.length);
   for (const operation of operations) plan.add(operationOf(operation));
@@ -64,7 +67,10 @@ const failedSwap = (operand: number, revision: number): readonly [EtcdRequest, E
   { kind: 'txn', succeeded: false, results: [], revision },
 ];
 
-/** Whether `a` must change at the unclaimed revision 3: if it exists, and if it does not. */
+/**
+ * Returns whether the checker concludes that key `a` must change at revision 3, which no response accounts
+ * for. The first result assumes that `a` exists before that revision, and the second that it does not.
+ */
 function calls(history: readonly (readonly [EtcdRequest, EtcdResponse])[], spent = 0): [boolean, boolean] {
   const { facts } = known(completed(history));
   const required = (): RequiredChanges => new RequiredChanges(facts, 1);

@@ -20,7 +20,10 @@ const wrote = (key: string, revision: number): readonly [EtcdRequest, EtcdRespon
   put(key, `${key}${revision}`),
   { kind: 'put', revision },
 ];
-/** `create` and `version` are 0 if not reported. */
+/**
+ * Returns a get of `key` and its response. Pass 0 for `create` and `version` to leave them out of the
+ * response.
+ */
 const saw = (
   key: string,
   modRevision: number,
@@ -38,8 +41,9 @@ const saw = (
 
 describe('changes that versions require', () => {
   it('are planned so that all fit, not by earliest deadline first', () => {
-    // Revisions 4, 6 and 9 are unclaimed. `a` changed at 4 or 6, and `c` at 9. `b` changed at 4 or 9, because
-    // it was unchanged in between.
+    // No response accounts for revisions 4, 6 and 9, so the three puts without a response must have made
+    // them. `a` changed at 4 or 6, and `c` at 9. `b` changed at 4 or 9, because a read shows that it was
+    // unchanged in between.
     const operations = history(
       [put('a', 'x'), put('b', 'y'), put('c', 'z')],
       [

@@ -52,7 +52,10 @@ function verdictOf(
   return checkStore({ operations, watches: [] }, { stepsMax: 1000 }).verdict;
 }
 
-/** The final pairs are a at 6 (created at 2, version 3), b at 3 (3, 1) and c at 7 (4, 2). */
+/**
+ * Returns the verdict for `writes` followed by a range request with a mutated response. After the writes, the
+ * keys' (mod revision, create revision, version) are a (6, 2, 3), b (3, 3, 1) and c (7, 4, 2).
+ */
 function verdictOfRange(range: RangeRequest, inTxn: boolean, mutation: Mutation, lost: boolean): string {
   const txn: EtcdRequest = { kind: 'txn', compares: [], success: [range], failure: [] };
   return verdictOf([...writes, inTxn ? txn : range], mutation, lost);

@@ -36,7 +36,10 @@ function gets(history: readonly EtcdOperation[]): Got[] {
   });
 }
 
-/** A read returns the pair of an earlier read of its key, at its own revision. */
+/**
+ * A read returns the outdated key-value pair that an earlier read saw, but with its own current header
+ * revision.
+ */
 const staleRead: StoreAnomalyInjector = (history, draw) => {
   const reads = gets(history);
   const read = pick(reads, draw);
@@ -74,7 +77,7 @@ const timeTravel: StoreAnomalyInjector = (history, draw) => {
   return withResponse(history, read, { ...read.outcome.output, revision: last });
 };
 
-/** A compare has the opposite result. */
+/** A txn reports the opposite of its comparison's true result. */
 const swappedCompare: StoreAnomalyInjector = (history, draw) => {
   const swaps = history.filter(({ input, outcome }) => {
     if (input.kind !== 'txn' || outcome.status !== 'ok' || outcome.output.kind !== 'txn') return false;
@@ -96,7 +99,7 @@ const sharedRevision: StoreAnomalyInjector = (history, draw) => {
   return withResponse(history, a, { ...a.outcome.output, revision: b.outcome.output.revision as number });
 };
 
-/** A delete counts one too many. */
+/** A delete reports one more deleted key than it really deleted. */
 const miscounted: StoreAnomalyInjector = (history, draw) => {
   const deletes = history.filter(
     ({ outcome }) => outcome.status === 'ok' && outcome.output.kind === 'deleteRange',

@@ -16,7 +16,10 @@ const keepsSomething = (put: PutRequest): boolean => keepsValue(put) || keepsLea
 
 export type FullPair = Required<Pair>;
 
-/** Marks a put that keeps the value or lease of an absent key. Clients only see that it failed. */
+/**
+ * A placeholder response for a put that asks to keep the value or lease of a key that does not exist. Clients
+ * see only that the put failed.
+ */
 export const refusal: EtcdResponse = { kind: 'error', error: 'leaseNotFound' };
 
 /** A minimal reference implementation of etcd's store, used to generate histories and to try orders. */
@@ -25,9 +28,9 @@ export class TinyEtcd {
   compacted = -1;
   readonly pairs = new Map<string, FullPair>();
   readonly leases = new Set<string>();
-  /** Past states, if recorded. */
+  /** The store's pairs at each past revision, or null if they are not being recorded. */
   past: Map<number, FullPair[]> | null = null;
-  /** Changes, if recorded. */
+  /** All changes so far as watch events, or null if they are not being recorded. */
   events: WatchEvent[] | null = null;
 
   clone(): TinyEtcd {
@@ -41,7 +44,10 @@ export class TinyEtcd {
     return copy;
   }
 
-  /** Applies a request. Where etcd leaves the order of ties open, the result follows `recorded`. */
+  /**
+   * Applies a request. Where etcd does not define the order of pairs that tie in a sort, the result uses
+   * their order in the `recorded` response.
+   */
   apply(request: EtcdRequest, recorded?: EtcdResponse): EtcdResponse {
     const before = this.revision;
     const response = this.respond(request, recorded);
@@ -189,7 +195,8 @@ export class TinyEtcd {
         count: pair === undefined ? 0 : 1,
       };
     }
-    // Inside a txn the newest revision is still the one before it.
+    // Read an explicit revision from the recorded past states. Inside a txn, that excludes the txn's own
+    // writes, even for the newest revision.
     const state = revision > 0 && this.past !== null ? (this.past.get(revision) ?? []) : this.sorted();
     const found = this.within(key, rangeEnd, state);
     const kvs = countOnly === true ? [] : limit > 0 ? found.slice(0, limit) : found;

@@ -75,14 +75,16 @@ describe('isolation levels', () => {
       const breaks = report.anomalies.flatMap((each) => each.breaks);
       for (const level of levelNames) {
         const [wanted, found] = [sizeOf(level) < Infinity, isBroken(level, breaks)];
-        // With registers or unread appends the version order is open. The checker may then miss a violation,
-        // but must report that it is unsure, and must never report a false one.
+        // With registers, or appends that are never read, the order of a key's versions is not fully known.
+        // The checker may then miss a violation, but must report that it is unsure. It must never report a
+        // false violation.
         if ((found || isCertain || report.unordered === 0) && found !== wanted)
           expect.fail(`${level}, ${where()}`);
         broken += wanted ? 1 : 0;
         missed += wanted && !found ? 1 : 0;
       }
-      // Assuming no key order finds fewer violations, never more.
+      // If the checker assumes nothing about the order of each key's writes, it may find fewer violations,
+      // but never a false one.
       for (const level of isList ? [] : checkIsolation(history, lineOfLog, 'none').broken)
         if (sizeOf(level) === Infinity) expect.fail(`${level} with nothing assumed, ${where()}`);
       for (const level of isCertain ? report.broken : []) {
@@ -106,7 +108,8 @@ describe('isolation levels', () => {
         const recorded = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
         const history = draw(2) === 0 ? recorded : withAnomaly(recorded, draw);
         const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
-        // The definition cannot place values that were never written.
+        // Skip histories that read a value that was never written, because the brute-force reference cannot
+        // handle them.
         const isKnown = ({ key, value }: TransactionStep): boolean =>
           value === null || written.some((each) => each.key === key && each.value === value);
         if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown)))

@@ -282,7 +282,8 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
     'garbage read': [reading((seen) => [...seen, 'x'])],
     'duplicate elements': [reading((seen) => [...seen, seen[0] as TransactionValue])],
     'incompatible order': [
-      // Another read must still show the original order.
+      // Reverse the list that one read returned. That is detectable only if another read still shows the
+      // original order.
       (history, pick) => {
         const changed = reading((seen) => [...seen].reverse())(history, pick) ?? [];
         const other = changed.find((each, at) => each !== history[at]);

@@ -29,7 +29,10 @@ export interface DatabaseShape {
   readonly isList: boolean;
   readonly stepsMax: number;
   readonly unknownPer100: number;
-  /** The number of writes after which a key is replaced by a new one, as in Jepsen. */
+  /**
+   * The number of writes after which the workload stops using a key and switches to a new one, as Jepsen
+   * does.
+   */
   readonly writesPerKey?: number;
 }
 

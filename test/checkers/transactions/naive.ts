@@ -12,7 +12,10 @@ import type { KeyOrder } from '../../../sim/checkers/transactions/versions.ts';
 
 const [ww, wr, rw, order] = [1, 2, 4, 8];
 
-/** `misread` is the highest rank of non-cycle anomaly that violates the level. */
+/**
+ * What each isolation level forbids. `kinds` are the dependency edges that must not form a cycle. A level is
+ * also violated by any single bad read whose rank (see `misreadRank`) is at most `misread`.
+ */
 const rules = [
   { name: 'read uncommitted', misread: 0, kinds: ww | order, isApart: false },
   { name: 'read committed', misread: 1, kinds: ww | wr | order, isApart: false },
@@ -29,13 +32,19 @@ interface Edge {
   readonly kind: number;
 }
 
-/** Histories with more worlds than this are skipped. */
+/**
+ * Histories with more possible worlds (combinations of version orders and commit outcomes) than this are
+ * skipped.
+ */
 const worldsMax = 50;
 
 /**
- * Returns, per level, the length of its shortest cycle, maximized over all worlds. Infinity means that the
- * level holds, and 0 that it is violated without a cycle. Returns null if there are too many worlds. With
- * `keys`, only worlds that respect that register order count.
+ * Returns, for each isolation level, the length of its shortest forbidden cycle in the world where that
+ * length is greatest. A world is one choice of version orders and commit outcomes. Infinity means that the
+ * level holds, and 0 that it is violated without a cycle.
+ *
+ * With `keys`, only the worlds that satisfy that assumption about the order of register writes count. Returns
+ * null if there are too many worlds.
  */
 export function naiveLevels(
   transactions: readonly Transaction[],
@@ -79,7 +88,10 @@ interface Read {
   readonly step: number;
   readonly key: string;
   readonly value: TransactionValue | readonly TransactionValue[];
-  /** True if no write of the same transaction to the key precedes it. */
+  /**
+   * True if the read's transaction has not written this key before, so that the value comes from another
+   * transaction.
+   */
   readonly isOutside: boolean;
 }
 
@@ -104,7 +116,10 @@ const listOf = (value: TransactionValue | readonly TransactionValue[]): readonly
 const isBeginning = (a: readonly TransactionValue[], b: readonly TransactionValue[]): boolean =>
   a.every((each, at) => each === b[at]);
 
-/** The rank of the weakest level that single reads violate. */
+/**
+ * Ranks the anomalies that are visible in a single read, without any cycle, and returns the lowest rank
+ * found. A lower rank is more severe and violates more isolation levels. Infinity means that there is none.
+ */
 function misreadRank(transactions: readonly Transaction[], committed: readonly boolean[]): number {
   const reads = readsOf(transactions);
   const ranks = reads.map((read) => {
@@ -245,7 +260,10 @@ function edgesOf(transactions: readonly Transaction[], versions: Versions): Edge
   return edges.filter(({ from, to }) => from !== to);
 }
 
-/** The edges of process order (strength 1) or real time (strength 2). */
+/**
+ * Returns the ordering edges between transactions: none for strength 0, the order within each process for 1,
+ * and real-time order for 2.
+ */
 function timesOf(
   transactions: readonly Transaction[],
   committed: readonly boolean[],

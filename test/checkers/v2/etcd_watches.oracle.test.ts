@@ -11,7 +11,7 @@ type Body = {
   readonly prevNode?: unknown;
 };
 
-/** No event comes later than this after the last change. */
+/** How long to wait after the last change for all watch events to arrive. */
 const settleMs = 1500;
 const wallMsMax = 60_000;
 
@@ -60,7 +60,10 @@ class Recorder {
     this.lines.push({ ...line, call, return: this.now(), ...reported });
   }
 
-  /** One GET with wait=true, until `stop` or its one event. */
+  /**
+   * Records one watch request (a GET with wait=true). It ends when `stop` is called or, if it is not a
+   * stream, after its first event.
+   */
   async watch(key: string, fields: Record<string, string>): Promise<void> {
     const call = this.now();
     const query = new URLSearchParams({ wait: 'true', ...fields }).toString();

@@ -42,7 +42,7 @@ export function realV2History(
   for (let id = 1; id <= count; id++) {
     ns += 10 + draw(1_000_000);
     const request = requestOf(draw, id, living);
-    // A slow client calls earlier and gets its response later than others.
+    // Widen the operation's interval by random amounts, so that it overlaps with other operations.
     const [callNs, returnNs] = [Math.max(0, ns - draw(1_000_000) * spread), ns + draw(1_000_000) * spread];
     if (draw(20) === 0) {
       ns += 2_000_000_000;

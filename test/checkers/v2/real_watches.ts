@@ -38,7 +38,8 @@ export function realV2Watches(
   const watches: V2Watch[] = [];
   const open: Open[] = [];
   let ns = 0;
-  // Enough earlier events make the oldest leave the event history.
+  // First make `before` writes. If there are enough, they push the oldest events out of the store's bounded
+  // event history.
   for (let i = 0; i < before; i++) {
     const input: V2Request = { kind: 'set', key: '/long/ago', value: `w${i}` };
     operations.push(operationOf(operations.length + 1, input, (ns += 10), 5, store, draw, false));

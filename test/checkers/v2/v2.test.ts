@@ -10,7 +10,7 @@ import { runs } from '../../runs.ts';
 import { realV2History } from './real_v2.ts';
 
 const numRuns = runs(10, 600);
-/** Fewer runs, because explaining a violation is slower than finding it. */
+/** The mutation tests use few runs, because explaining a violation is slower than finding it. */
 const mutationRuns = runs(3, 300);
 const seeds = fc.integer({ min: 1, max: 1_000_000 });
 const options = { stepsMax: 200_000 };
@@ -99,7 +99,8 @@ describe('histories of the v2 store', () => {
       fc.property(seeds, (seed) => {
         const { violations, verdict } = checkV2(
           realV2History(seed, 60, { unknownPer100: 5, living: true }),
-          // One history in a few hundred has so many open calls that it needs more steps.
+          // Raise the step limit, because one history in a few hundred has so many calls without a response
+          // that the search needs more steps.
           { stepsMax: 5_000_000 },
         );
         expect(

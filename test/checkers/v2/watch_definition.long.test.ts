@@ -11,7 +11,7 @@ import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, upTo } from '../objects/definition.ts';
 
-/** `stood` lists the keys that existed before the change. */
+/** A change to the store, as a watch event. `stood` lists the keys that existed before the change. */
 type Change = V2WatchEvent & { readonly stood: readonly string[] };
 
 const files = ['/a', '/d/x', '/d/_hidden', '/dx'];
@@ -52,8 +52,8 @@ function operationOf({ index, action, node, prevNode = null }: Change): V2Operat
 }
 
 /**
- * How many times a watch may receive a change. `isPast` is true for a first event served from the event
- * history.
+ * Returns the allowed numbers of times that a watch receives a change. `isPast` is true for a first event
+ * that is served from the event history.
  */
 function timesOf({ key, recursive }: V2Watch, { action, node, stood }: Change, isPast: boolean): number[] {
   if (node.key === key) return action === 'delete' ? [1, 2] : [1];

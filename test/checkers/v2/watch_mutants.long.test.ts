@@ -39,14 +39,17 @@ function detail(
 const isRemoval = ({ action }: V2WatchEvent): boolean => action === 'delete' || action === 'expire';
 
 /**
- * Whether dropping this event is detectable: it was delivered once, and it is not a removal, which is not
- * always provable.
+ * Whether the checker can detect that this event was dropped. The event must have been delivered only once.
+ * It also must not be a removal, because a history does not always prove that a removal happened.
  */
 function isOwed(one: V2WatchEvent, n: number, { events }: V2Watch): boolean {
   return !isRemoval(one) && events.every(({ index }, other) => other === n || index !== one.index);
 }
 
-/** Whether the event was delivered live. From its event history, etcd delivers more than it must. */
+/**
+ * Whether the event happened after the watch was created. Earlier events come from the event history, from
+ * which etcd also delivers some that the watch does not match.
+ */
 function isLive({ index }: V2WatchEvent, { etcdIndex }: V2Watch): boolean {
   return index > (etcdIndex ?? 0);
 }
@@ -108,7 +111,7 @@ describeSensitivity<WatchedHistory, V2WatchGuarantee | 'store'>('the history of 
     ],
     reliable: [
       event((one, n, each) => n + 1 < each.events.length && isOwed(one, n, each), without),
-      // The last event never arrives, although there was time.
+      // Drop a stream's last event, although the stream stayed open long enough to receive it.
       event(
         (one, n, each) =>
           each.stream &&

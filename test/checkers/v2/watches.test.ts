@@ -129,7 +129,7 @@ describe('a v2 watch event', () => {
     expect(check(new HistoryBuilder().set(1, 60, 'a').watch(0, 0, [received(1, 50, 'a')]))).toEqual([
       'truthful',
     ]);
-    // One operation explains only one event.
+    // One set operation can account for only one event, so two events require two sets.
     const twice = [received(1, 50, 'a'), received(2, 60, 'a')];
     expect(check(new HistoryBuilder().set(null, 0, 'a').watch(0, 0, twice))).toEqual(['truthful']);
     expect(check(new HistoryBuilder().set(null, 0, 'a').set(null, 0, 'a').watch(0, 0, twice))).toEqual([]);

@@ -16,7 +16,7 @@ import { isKept } from './real_watches.ts';
 
 interface Delivery {
   readonly revision: number;
-  /** Empty for a progress notification. */
+  /** The events in the response. Empty for a progress notification. */
   readonly events: readonly WatchEvent[];
   readonly fragment: boolean;
 }
@@ -115,7 +115,7 @@ function withAnomaly(watch: Watch, draw: Draw): Watch {
   return { ...watch, deliveries: mutations[draw(mutations.length)] as Delivery[] };
 }
 
-/** Long after all operations were called. */
+/** The timestamp of all watch responses. It is long after all operations were called. */
 const ns = 10 ** 12;
 
 function recordOf({ request, created, deliveries }: Watch, id: number): WatchRecord {

@@ -26,13 +26,17 @@ export function watchedHistory(seed: number, operations = 300, watches = 4): Etc
     rich: true,
   };
   const history = realStoreHistory(shape, draw, store);
-  // Sub-revisions: etcd deletes the keys of a range in their order, which the store does, too.
+  // Within one revision, the events are already in etcd's order, because both etcd and this store delete the
+  // keys of a range in key order.
   const { events } = store;
   const records = Array.from({ length: watches }, (_, i) => record(i + 1, events, store.revision, draw));
   return { operations: history.filter(isKept), watches: records };
 }
 
-/** Filters out compactions and their errors, so that events must include their previous pairs. */
+/**
+ * Whether to keep an operation in the history. Compactions and "compacted" errors are removed, so that the
+ * checker requires every event to include its previous key-value pair.
+ */
 export function isKept({ input, outcome }: EtcdOperation): boolean {
   const refused =
     outcome.status === 'ok' && outcome.output.kind === 'error' && outcome.output.error === 'compacted';

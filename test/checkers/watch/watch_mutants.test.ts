@@ -119,7 +119,8 @@ describeSensitivity<Watched, WatchGuarantee>('the history of a watch', {
       }),
     ],
     bookmarkable: [
-      // Progress runs ahead of pending events, or goes back.
+      // A progress notification reports a revision whose events have not been delivered yet, or a revision
+      // lower than an earlier one.
       mutateResponses((responses) => {
         const received = responses.flatMap(eventsIn).at(-1);
         return received === undefined ? null : responses.toSpliced(1, 0, progress(received.modRevision));

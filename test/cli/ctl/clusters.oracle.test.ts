@@ -66,7 +66,8 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
           await runInProcess([from, 'put', 'other', 'stays']);
           const mirror = new BackgroundCommand(program, [from, 'make-mirror', ...flags, destination.url]);
           await atMost(10_000, async () => (await pairs(destination.url, prefix)).includes('before 3'));
-          // Wait for the mirror's watch to start, which is not observable.
+          // Sleep to give the mirror time to start its watch, because the test cannot observe when that
+          // happens.
           await new Promise((resolve) => setTimeout(resolve, 300));
           await runInProcess([from, 'txn'], {
             input: `\nput ${rest}1 after\nput ${rest}4 new\ndel ${rest}2\n\n\n`,
@@ -225,10 +226,11 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
       mkdirSync(place);
       const { status } = await runWith(program, ['snapshot', 'restore', file, '--skip-hash-check', ...args]);
       const [segment = ''] = readdirSync(wal);
-      // The CRC record, followed by the member and cluster ids.
+      // The WAL's first 56 bytes hold the CRC record, followed by the member and cluster ids.
       const identity = readFileSync(join(wal, segment)).subarray(0, 56).toString('hex');
       const db = await runInProcess(['snapshot', 'status', join(data, 'member/snap/db'), '-w', 'json']);
-      // Compare only the revision, because etcdctl leaves the old member in its bucket.
+      // Compare only the revision of the restored databases. Their other contents differ, because etcdctl
+      // leaves the old member in the members bucket.
       const { revision } = JSON.parse(db.out) as Record<string, number>;
       results.push([
         status,

@@ -17,11 +17,11 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl print the same output against det
 
   for (const [name, steps] of Object.entries({ ...moreSequences, ...sequences })) {
     it(name, async () => {
-      // Members are sorted by id, and ids differ between the servers.
+      // Ignore the order of member lists. They are sorted by id, and the two servers assign different ids.
       const ordered = (text: string): string => (name === 'members' ? inAnyOrder(text) : text);
       const differences: unknown[] = [];
       for (const step of steps) {
-        // Each program prints its own version.
+        // Skip `version`, because each program prints its own version number.
         if (step.args[0] === 'version') continue;
         const command = step.args.join(' ');
         const [expected, ...found] = await Promise.all(

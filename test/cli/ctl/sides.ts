@@ -47,7 +47,8 @@ export class Side {
     if (group === 'member' && name === 'add')
       this.member = /Member +([0-9a-f]+) added/.exec(ran.out)?.[1] ?? this.member;
     const err = withoutLog(ran.err);
-    // On a flag error, etcdctl prints its whole help, whereas we only point to it.
+    // After an invalid flag, etcdctl prints its whole help, whereas `detcd ctl` only refers to it. So compare
+    // just the first line of the error.
     const isUsageError = flagError.test(err);
     const out = isUsageError ? '' : this.normalize(ran.out);
     const stderr = isUsageError
@@ -86,7 +87,7 @@ function normalised(text: string): string {
       .replace(/("(?:ClusterID|MemberID|ID|Leader|DBSize|DBSizeInUse)" : )[0-9a-f]+/g, '$1N')
       .replace(/\b[0-9a-f]{13,16}\b/g, 'HEX')
       .replace(/ +HEX/g, ' HEX')
-      // A /health request adds a log entry in etcd but not in detcd.
+      // Mask Raft indexes, because a /health request adds a log entry in etcd but not in detcd.
       .replace(/(true, false, 2), \d+, \d+,/g, '$1, I, I,')
       .replace(/("?raft(?:Applied)?Index"?:|"Raft(?:Applied)?Index" : )\d+/g, '$1I')
       .replace(/(took(?:" ?: ?"| = )|"Took" : )[\d.]+[mµn]?s/g, '$1T')
@@ -99,10 +100,11 @@ function normalised(text: string): string {
       .replace(/ +\|/g, ' |')
       .replace(/\| [\d.]+[mµ]?s \|/g, '| T |')
       .replace(/(\| true \| false \| 2) \| \d+ \| \d+ \|/g, '$1 | I | I |')
-      // A new member's id derives from its URLs and the current second. Within one second, the duplicate id
-      // is reported instead of the duplicate URL.
+      // Treat these two errors as the same. A new member's id is derived from its URLs and the current
+      // second, so adding a duplicate reports a duplicate id within the same second, and a duplicate URL
+      // later.
       .replace('member ID already exist', 'Peer URLs already exists')
-      // A Go map has no order.
+      // Sort a lease's attached keys, because etcd lists them in the random order of a Go map.
       .replace(
         /attached keys\(\[([^\]]*)\]\)/g,
         (_, keys: string) => `attached keys ${keys.split(' ').toSorted().join(' ')}`,

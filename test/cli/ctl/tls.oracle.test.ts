@@ -70,7 +70,10 @@ async function withBoth(
   }
 }
 
-/** Keeps the output only on success, because each TLS library has its own handshake errors. */
+/**
+ * Reduces a command's result to what is comparable. For a failure, that is only the exit code and whether an
+ * error was printed, because each TLS library words its handshake errors differently.
+ */
 function summarize({ status, out, err }: CommandResult): unknown {
   return status === 0 ? [status, out] : [status, err.includes('Error: ')];
 }
@@ -120,7 +123,7 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
         ['--insecure-transport=false', ...put, '--no-scheme'],
       ]);
       expect(outcomes).toEqual([done, done, done, done, done, failed, failed, failed, failed]);
-      // Run the real process too, in case a library prints warnings.
+      // Also run `detcd ctl` as a child process, to catch any warning that a library prints to stderr.
       for (const { url } of servers) {
         const command = new BackgroundCommand('detcd ctl', [`--endpoints=${url}`, ca, 'get', 'a']);
         expect([await command.end(), command.out, command.err]).toEqual([0, 'a\n1\n', '']);

@@ -41,7 +41,7 @@ import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import type { Workload } from '../../../sim/services/etcd/scenario.ts';
 import { isThorough } from '../../runs.ts';
 
-/** Shorter than the scenarios' own durations, to keep the tests fast. */
+/** The duration of each run. It is shorter than the scenarios' default, to keep the tests fast. */
 const shortMs = isThorough ? 20_000 : 8000;
 const seedsMax = 8;
 

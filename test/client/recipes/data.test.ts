@@ -32,7 +32,7 @@ describe('queues', () => {
       for (const value of ['a', 'b', 'c']) ok(yield* queue.enqueue(bytes(value)));
       const first = ok(yield* queue.dequeue(bytes('one'), 1000));
       seen.push(text(first.value), text(ok(yield* queue.dequeue(bytes('two'), 1000)).value));
-      // The consumer returns after a crash.
+      // Consumer `one` dequeues again without acknowledging, as it would after a crash.
       seen.push(text(ok(yield* queue.dequeue(bytes('one'), 1000)).value));
       seen.push(
         String(ok(yield* queue.acknowledge(first, 1000))),
@@ -84,8 +84,8 @@ describe('queues', () => {
 
 describe('transactions', () => {
   /**
-   * Counts the conflicts of a transaction that reads `a` and blindly writes `b`, if `changed` is written
-   * before it commits.
+   * Runs a transaction that reads `a` and writes `b` without reading it, while the key `changed` is
+   * overwritten before the commit. Returns the transaction's number of conflicts.
    */
   function conflictsOf(isolation: Isolation, changed: string): number {
     let conflicts = -1;

@@ -115,7 +115,8 @@ const turnOn: readonly ClientRequest[] = [
 function mostOf(requests: readonly ClientRequest[]): fc.Arbitrary<readonly Step[]> {
   const steps = requests.map((request) => {
     const step: Step = { kind: 'call', as: anonymous, request };
-    // Shrinks towards omitting the step.
+    // Omit the step if the random number is 0. That is rare, and it is also the value that fast-check shrinks
+    // towards.
     return fc.integer({ min: 0, max: 60 }).map((roll): readonly Step[] => (roll === 0 ? [] : [step]));
   });
   return fc.tuple(...steps).map((parts) => parts.flat());

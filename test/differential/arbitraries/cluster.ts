@@ -16,13 +16,17 @@ const goodUrls = fc.uniqueArray(
   { minLength: 1, maxLength: 2 },
 );
 
-/** Adds only learners, because an absent voter would cost the single member its quorum. */
+/**
+ * Generates membership requests. They add only learners, because a new voter that never starts would cost the
+ * one-member cluster its quorum.
+ */
 const memberRequest: Request = fc.oneof(
   fc.constant({ kind: 'member_list' as const, member_list: {} }),
   peerUrls.map((peerURLs) => ({ kind: 'member_add' as const, member_add: { peerURLs, isLearner: true } })),
   member.map((ID) => ({ kind: 'member_remove' as const, member_remove: { ID } })),
   member.map((ID) => ({ kind: 'member_promote' as const, member_promote: { ID } })),
-  // Invalid or missing peer URLs for an existing member crash etcd 3.4.
+  // Use invalid peer URLs only with a member id that does not exist. For an existing member, invalid or
+  // missing URLs crash etcd 3.4.
   fc
     .oneof(
       fc.record({ ID: member, peerURLs: goodUrls }),
@@ -31,7 +35,10 @@ const memberRequest: Request = fc.oneof(
     .map((member_update) => ({ kind: 'member_update' as const, member_update })),
 );
 
-/** Avoids member 0 with type NONE: that empty alarm record crashes every etcd 3.4 member. */
+/**
+ * Generates alarm requests. It never combines member 0 with type NONE, because that empty alarm record
+ * crashes every etcd 3.4 member.
+ */
 const alarmRequest: Request = fc
   .record({
     action: fc.constantFrom('GET', 'GET', 'ACTIVATE', 'DEACTIVATE', 'DEACTIVATE'),

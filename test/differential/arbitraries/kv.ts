@@ -33,7 +33,10 @@ const wholeRange = fc.record(
   keyOnly,
 );
 
-/** Sets few options at a time, so that one does not mask another. */
+/**
+ * Generates range requests that set only a few options each, so that one option does not mask the effect of
+ * another.
+ */
 const plainRange = fc.oneof(
   fc.record({ key: anyKey, range_end: rangeEnd, limit }, keyOnly),
   fc.record({ key, range_end: rangeEnd, revision, serializable: yes }, keyOnly),
@@ -66,7 +69,10 @@ export const deleteRangeRequest: fc.Arbitrary<DeleteRangeRequest> = fc.record(
   keyOnly,
 );
 
-/** Ordered lease compares use only fixed ids, because the two sides generate ids in different orders. */
+/**
+ * Generates the target and operand of a txn comparison. Less-than and greater-than comparisons of leases use
+ * only fixed lease ids, because the ids that etcd and detcd generate sort differently.
+ */
 const operand = fc.oneof(
   fc.record({ target: fc.constant('VERSION'), version: fc.integer({ min: 0, max: 4 }) }),
   fc.record({ target: fc.constant('CREATE'), create_revision: revision }),

@@ -7,7 +7,8 @@ import { lease, yes } from './values.ts';
 type Request = fc.Arbitrary<Symbolic<ClientRequest>>;
 
 /**
- * A short lease could expire during the sequence on one side only, so `Comparison` revokes it immediately.
+ * Generates lease TTLs. A lease with a short TTL could expire during the test on only one of the two servers,
+ * so `Comparison` revokes such a lease right after granting it.
  */
 const ttl = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom(60, 600, 3600) },

@@ -5,7 +5,7 @@ import type { LeaseRef, MemberRef, RevisionRef } from '../symbolic.ts';
 /** Few keys, so that operations collide. Includes invalid UTF-8, and keys that are prefixes of others. */
 export const keys = ['a', 'a\0', 'ab', 'b', 'c', '\0', '\xff', '\xff\xff'] as ByteString[];
 export const key = fc.constantFrom(...keys);
-/** Rarely the empty key, which most requests reject. */
+/** Like `key`, but occasionally generates the empty key, which most requests reject. */
 export const anyKey = fc.oneof(
   { weight: 40, arbitrary: key },
   { weight: 1, arbitrary: fc.constant('' as ByteString) },

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
 
-// With several looping threads, none may keep the command from exiting.
+// The command must exit even if several of its worker threads are stuck in the infinite loop.
 it.each(['run', 'swarm --jobs 6'])(
   'detcd %s reports the line of a callback that never returns',
   (command) => {

@@ -89,7 +89,8 @@ it('nondeterminism is reported with the call that caused it', async () => {
 });
 
 it('a finished run is not retained in memory', () => {
-  // Each process holds a megabyte in every way that Node might keep. The thread has room for 100.
+  // Each simulated process references a megabyte through every mechanism that could keep it alive in Node.
+  // The thread's heap has room for 100 of them, so a leak makes it run out of memory.
   const folder = project({
     'a.js': `const ballast = (globalThis.ballast = new Array(131072).fill(0.5)), use = () => ballast.length, http2 = require('http2');
       new (require('async_hooks').AsyncLocalStorage)().enterWith(ballast);

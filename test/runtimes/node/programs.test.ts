@@ -1,4 +1,4 @@
-/** Node programs in the built thread. */
+/** Tests Node programs in the simulator, using the built worker thread. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -22,10 +22,16 @@ export function project(files: Readonly<Record<string, string>>): string {
   return folder;
 }
 
-/** A scenario's fields. The function form gets a `node` that finds the project's files. */
+/**
+ * A scenario's fields, or a function that returns them. The function receives a version of `node()` that
+ * resolves file names in the temporary project.
+ */
 export type Fields = Scenario | ((program: typeof node) => Scenario);
 
-/** By default each file runs on a machine of its name, and there are no faults. */
+/**
+ * Builds a scenario from the given program files. By default each file runs on a machine named after it, and
+ * there are no faults.
+ */
 export function scenarioOf(files: Readonly<Record<string, string>>, fields: Fields = {}): CompleteScenario {
   const folder = project(files);
   const program: typeof node = (name, options) => node(join(folder, name), options);
@@ -36,7 +42,7 @@ export function scenarioOf(files: Readonly<Record<string, string>>, fields: Fiel
   return completeScenario({ machines, nemesis: { faults: [] }, ...given }, join(folder, 'test.ts'));
 }
 
-/** Runs `scenarioOf`. `lines` has the text of each logged line. */
+/** Runs the scenario that `scenarioOf` builds. In the result, `lines` has the text of each logged line. */
 export function simulated(
   files: Readonly<Record<string, string>>,
   fields: Fields = {},

@@ -27,7 +27,10 @@ function followIn(all: Worlds, start: World, descriptions: readonly string[]): W
 
 const start = worlds.first;
 
-/** n(one) wins term 2 with the vote of n(two). */
+/**
+ * Returns the actions by which node number `one` wins the election for term 2 with the vote of node number
+ * `two`.
+ */
 const election = (one: number, two: number): string[] => [
   `n${one} campaigns`,
   `the disk of n${one} completes its sync`,

@@ -39,7 +39,8 @@ describe('a client with a partial workload', () => {
     const drawn = (calls: typeof left) =>
       calls.map(({ description }) => description.replace(/, if it is .*/, ''));
     expect(drawn(left)).toEqual(drawn(of(1).filter((_, i) => kept.includes(i + 1))));
-    // Only the first operation of each range is pinned to its original time.
+    // The kept operations form contiguous ranges. Only the first operation of each range starts at its
+    // original time.
     expect(left[0]?.atNs).toBe(of(1)[1]?.atNs);
     expect(left[2]?.atNs).toBe(of(1)[6]?.atNs);
     expect(drawn(callsOf(load, 2))).toEqual(drawn(of(2)));

@@ -72,7 +72,7 @@ const everyKind: readonly FaultAction[] = [
 // Each test performs many runs, which is slow on a busy machine.
 describe('a failing run', { timeout: 120_000 }, () => {
   it('becomes small, keeps its violation, and replays', () => {
-    // Its first violation needs no fault at all.
+    // Shrink towards this particular check, because the run's first violation occurs without any fault.
     const check = 'raft/durable-state';
     const shrunk = shrink(failing, { ...always, check });
     expect(shrunk.exhausted).toBe(true);

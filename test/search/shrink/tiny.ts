@@ -2,7 +2,7 @@ import { mixedRegisters, registers } from '../../../scenarios/workloads/register
 import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 
-/** Small enough to be run a hundred times in a second. */
+/** A scenario that is small enough to run a hundred times in a second. */
 export const tiny: EtcdScenario = {
   name: 'tiny-power-failure',
   description: 'Disks are slow, and then the power fails.',
@@ -29,7 +29,10 @@ export const tiny: EtcdScenario = {
   sometimes: [],
 };
 
-/** Fails whatever the faults are: its check is violated once a client's third or later write succeeds. */
+/**
+ * A scenario that fails regardless of the faults. Its check is violated once a client's third or later write
+ * succeeds.
+ */
 export const alwaysFailing: EtcdScenario = {
   name: 'never-three',
   description: 'From the third on no write is acknowledged.',

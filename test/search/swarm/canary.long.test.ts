@@ -25,7 +25,8 @@ describe.each(swarms)(`a swarm of ${canaryRunsMin} from seed %i on`, (firstSeed)
     if (scenario === undefined) throw new Error(`the catalogue lacks ${canary.scenario}`);
     const found = canaries.map((run) => runOne(run, scenario, { bugs: [] }));
     expect(found.filter(({ passed }) => passed).map(({ seed }) => seed)).toEqual([]);
-    // Each canary failed a check instead of throwing.
+    // Each run with the canary bug failed a check, rather than crashing the simulator, which would leave no
+    // digest.
     expect(found.every(({ digest }) => digest !== null)).toBe(true);
   });
 });

@@ -15,7 +15,8 @@ it('time during which the process was suspended does not count towards the timeo
   const over = vi.fn<() => void>();
   setActiveTimeout(10_000, over, () => nowMs);
   pass(1000, 4);
-  // An hour between two ticks counts as two of them.
+  // A gap of an hour between two ticks, as when the computer sleeps, counts as only two ticks of running
+  // time.
   pass(3_600_000, 1);
   pass(1000, 3);
   expect(over).not.toHaveBeenCalled();

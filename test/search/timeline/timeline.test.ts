@@ -47,7 +47,8 @@ describe('seeking', () => {
       const { run, nowNs } = timeline.seek(atNs);
       expect(nowNs).toBe(atNs);
       expect(run.trace.digestText).toBe(straight(atNs));
-      // The caller does not always have time to refill.
+      // Rebuild the keyframes after only every other seek, because a real caller does not always have time
+      // for that.
       if (i % 2 === 0) timeline.refill();
     }
   });
@@ -56,7 +57,8 @@ describe('seeking', () => {
     const timeline = filled(6);
     const events = straightRun(3000 * nsPerMs).length;
     for (const atNs of times) {
-      // The margin is one survey step, because keyframes are placed only at step boundaries.
+      // Allow a margin of 400 events, because the timeline first surveys the run in steps and can place
+      // keyframes only at their boundaries.
       expect(timeline.seek(atNs).ranEvents).toBeLessThanOrEqual(events / 6 + 400);
       while (timeline.refill()) expect(timeline.worlds).toBeLessThanOrEqual(8);
     }
@@ -130,7 +132,8 @@ describe('seeking', () => {
     expect(trace.kinds).not.toBe(late.world.trace.kinds);
     const after = straightRun(2900 * nsPerMs, stored);
     expect(firstDifference(trace, after)).toBeLessThan(after.length);
-    // Compare the rows themselves, because each world computes its rolling digest separately.
+    // Compare the encoded events rather than the digests, because each copy of the simulation computes its
+    // rolling digest separately.
     const file = { info: whole.info, trace: written(2900 * nsPerMs).world.trace };
     expect(encodeRunFile(file)).toEqual(encodeRunFile({ info: whole.info, trace: after }));
   });

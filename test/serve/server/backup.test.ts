@@ -26,7 +26,8 @@ describe('a client snapshot', () => {
       for await (const { blob, remaining_bytes } of snapshotChunks(host, undefined)) {
         parts.push(toBytes(blob));
         left.push(remaining_bytes);
-        // Free and reuse pages during the download, and replace the file once.
+        // During the download, write keys so that database pages are freed and reused. Also defragment once,
+        // which replaces the file.
         await puts(20, `${left.length}`.repeat(300));
         host.state?.backend.commit();
         if (left.length === 2) await host.request({ kind: 'defragment', defragment: {} }, undefined);

@@ -9,7 +9,7 @@ import { RecordedLoad } from './recorded_load.ts';
 
 const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const clients = 6;
-/** Longer than an election takes. */
+/** How long the leader is paused. It is longer than an election takes. */
 const pausedMs = 2500;
 const calmMs = 500;
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { hasEtcd } from '../../etcd_process.ts';
 import { killed, stoppedAndContinued, survives } from './chaos.ts';
 
-/** cluster_faults.long.test.ts runs the same tests for a minute each. */
+/** The duration of each test. cluster_faults.long.test.ts runs the same tests for a minute each. */
 const seconds = 15;
 
 describe('three detcd members', () => {

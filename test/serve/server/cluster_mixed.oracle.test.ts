@@ -2,7 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { hasEtcd } from '../../etcd_process.ts';
 import { type ClusterMember, eventually, reconfigure, withCluster } from './cluster.ts';
 
-/** etcd 3.4 keeps this many entries before a snapshot, regardless of --snapshot-count. */
+/**
+ * The number of log entries that etcd 3.4 keeps after a snapshot, regardless of --snapshot-count. A member
+ * must lag by more than this to need a snapshot.
+ */
 const etcdCatchUpEntries = 5000;
 
 describe.skipIf(!hasEtcd)('a detcd member among members of a real etcd 3.4', () => {

@@ -26,7 +26,7 @@ function normalise(text: string, { url, lease, member }: Side): string {
       .replace(/("?(?:cluster_id|member_id|ID|leader|dbSize|dbSizeInUse|Lease|lease)"? ?: ?)\d+/g, '$1N')
       .replace(/("(?:ClusterID|MemberID|ID|Leader|DBSize|DBSizeInUse)" : )[0-9a-f]+/g, '$1N')
       .replace(/\b[0-9a-f]{13,16}\b/g, 'HEX')
-      // A /health request adds a log entry in etcd but not in detcd.
+      // Mask Raft indexes, because a /health request adds a log entry in etcd but not in detcd.
       .replace(/(true, false, 2), \d+, \d+,/g, '$1, I, I,')
       .replace(/("?raft(?:Applied)?Index"?:|"Raft(?:Applied)?Index" : )\d+/g, '$1I')
       .replace(/took = [\d.]+\S+/g, 'took')
@@ -34,11 +34,12 @@ function normalise(text: string, { url, lease, member }: Side): string {
       .replace(/\d+(\.\d+)? [kM]B/g, 'SIZE')
       .replace(/http:\/\/127\.0\.0\.1:(?:1|\d{4,5})\b/g, 'PEER')
       .replace(/client-[0-9a-f-]{36}/g, 'CLIENT')
-      // A new member's id derives from its URLs and the current second. Within one second, the duplicate id
-      // is reported instead of the duplicate URL.
+      // Treat these two errors as the same. A new member's id is derived from its URLs and the current
+      // second, so adding a duplicate reports a duplicate id within the same second, and a duplicate URL
+      // later.
       .replace(/member ID already exist\b|Peer URLs already exists/g, 'already exists')
       .replace(/"ts":"?[^,]+/g, 'TS')
-      // A Go map has no order.
+      // Sort a lease's attached keys, because etcd lists them in the random order of a Go map.
       .replace(/(?<=attached keys\(\[)[^\]]*/g, (keys) => keys.split(' ').toSorted(compareStrings).join(' '))
   );
 }
@@ -85,7 +86,7 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         const [expected, found] = await Promise.all([take(there, step), take(here, step)]);
         const tokens = step.args.join(' ');
         const [ours, theirs] = [formatResult(found, here), formatResult(expected, there)];
-        // Members are sorted by id, and ids differ between the servers.
+        // Ignore the order of member lists. They are sorted by id, and the two servers assign different ids.
         const ordered = (text: string): string => (name === 'members' ? inOrder(text) : text);
         expect(`${tokens}\n${ordered(ours)}`).toBe(`${tokens}\n${ordered(theirs)}`);
       }

@@ -1,7 +1,13 @@
-/** Runs the real etcdctl asynchronously, because this process may be the server. */
+/**
+ * Runs the real etcdctl. It does so asynchronously, because the server under test may be running in this same
+ * process.
+ */
 import { execFile, spawn } from 'node:child_process';
 
-/** Only a guard against hangs. A load check can take 30 s on a busy machine. */
+/**
+ * The timeout for one command. It is long and only guards against hangs, because etcdctl's load checks can
+ * take 30 s on a busy machine.
+ */
 const timeoutMs = 110_000;
 
 export interface CommandResult {
@@ -22,7 +28,7 @@ export function runEtcdctl(args: readonly string[], options: CtlOptions = {}): P
     const child = execFile('etcdctl', [...args], { env, timeout: timeoutMs }, (error, out, err) => {
       resolve({ status: error === null ? 0 : Number(error.code ?? -1), out, err });
     });
-    // etcdctl may exit without reading stdin.
+    // Ignore write errors, because etcdctl may exit without reading its stdin.
     child.stdin?.on('error', () => undefined);
     child.stdin?.end(options.input ?? '');
   });

@@ -93,7 +93,7 @@ it('slow senders on the client listener do not affect the peer listener', () => 
     bodies.read(request as IncomingMessage, Infinity, refuse, (body) => {
       if (body !== null) outcomes.push(`${name} taken`);
     });
-    // Only the length is used.
+    // Emit a fake chunk that has only a length, because nothing else is read.
     request.emit('data', { length: bytes });
     return request;
   };

@@ -129,7 +129,8 @@ describe('RealClock', () => {
     expect(clock.nowNs()).toBeGreaterThan(first + 1_000_000);
     expect(Number.isSafeInteger(clock.nowNs())).toBe(true);
     const later = new RealClock(() => undefined);
-    // A new clock continues where the old one is, so clock-based ids are not reused.
+    // A new clock, as after a restart, shows about the same time as the old one. So ids that are derived from
+    // the clock are not reused.
     expect(Math.abs(later.nowNs() - clock.nowNs())).toBeLessThan(1_000_000_000);
   });
 
@@ -235,12 +236,14 @@ describe('patchAuthority', () => {
     const patched = frame(`83864a0a${'00'.repeat(10)}410a${plain}`);
     patchAuthority(patched);
     expect(patched.subarray(-10).toString()).toBe('http:--a:1');
-    // "www.example.com" of RFC 7541, appendix C.4.1: no slash, no change.
+    // The Huffman-coded "www.example.com" from RFC 7541, appendix C.4.1. It has no slash, so it must stay
+    // unchanged.
     const known = frame('828684418cf1e3c2e5f23a6ba0ab90f4ff');
     const before = known.toString('hex');
     patchAuthority(known);
     expect(known.toString('hex')).toBe(before);
-    // "https://www.example.com" of appendix C.6.1: its two slashes, 011000 each, become dashes, 010110.
+    // The Huffman-coded "https://www.example.com" from RFC 7541, appendix C.6.1. Its two slashes (code
+    // 011000) must become dashes (code 010110).
     const coded = frame('41919d29ad171863c78f0b97c8e9ae82ae43d3');
     patchAuthority(coded);
     expect(coded.subarray(9).toString('hex')).toBe('41919d29ad17165bc78f0b97c8e9ae82ae43d3');

@@ -87,7 +87,8 @@ describe('HTTP/1', () => {
 
   it('parses numbers in time linear in their length', async () => {
     const digits = '9'.repeat(4_000_000);
-    // BigInt would take 13 s for each.
+    // Converting this many digits to a BigInt would take 13 s per request, so the server must reject them
+    // first.
     const startedMs = performance.now();
     expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":${digits}}`)).toMatch(/^400 .*limit/);
     expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":"${digits}"}`)).toMatch(/^400 .*limit/);
@@ -270,7 +271,8 @@ describe('the peer URL', () => {
       '{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}',
     );
     expect(added).toMatch(/^200 /);
-    // The new member may be etcd or detcd, and the forged senders above must not affect that.
+    // The new member is unreachable, so the server cannot know whether it runs etcd or detcd. The forged peer
+    // messages above must not have made the server assume either.
     const user = `{"name":"alice","password":"${secret}"}`;
     expect(await send('POST', '/v3/auth/user/add', user)).toMatch(/^200 /);
     expect(member.written).toContain('a password was set while a member was unreachable');

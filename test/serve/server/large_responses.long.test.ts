@@ -1,4 +1,7 @@
-/** Every endpoint must spread a large response over many event loop turns. Counts bytes, not time. */
+/**
+ * Tests that every endpoint spreads a large response over many event loop turns. The tests count the bytes
+ * written per turn instead of measuring time.
+ */
 import { ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
 import { Duplex } from 'node:stream';

@@ -20,7 +20,7 @@ import { Publisher } from '../../../core/storage/snap/snapshotter.ts';
 
 const mebibyte = 1024 * 1024;
 const databaseBytes = 100 * mebibyte;
-/** An allowance for socket buffers. */
+/** The most memory that may be in use while a snapshot is transferred. It allows for socket buffers. */
 const heldBytesMax = 20 * mebibyte;
 
 const [publisherToken, receivedToken] = [1, 2];

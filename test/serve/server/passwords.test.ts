@@ -67,7 +67,7 @@ describe('passwords', () => {
     expect(passwords.hash(password)).not.toBe('unused');
   });
 
-  /** A fake member whose user has this hash. */
+  /** Returns a fake authentication handler that compares `password` with the stored hash from `hashOf`. */
   const member =
     (passwords: Passwords, hashOf: () => string) =>
     (respond: (response: ClientResponse) => void): void =>

@@ -164,7 +164,8 @@ describe('the append stream', () => {
     const encoder = new AppendEncoder(ids);
     expect(encoder.encode(append(7, 6, 10, 2))[0]).toEqual(Uint8Array.of(2));
     const following = Buffer.concat(encoder.encode(append(7, 7, 12, 1)));
-    // Kind, count, length, {type, term, index, data}, commit.
+    // The expected bytes are the frame type, the number of entries, the entry's length, the entry (type,
+    // term, index and data), and the commit index.
     expect(following.toString('hex')).toBe(
       ['01', '0000000000000001', '000000000000000a', '08001007180d22020007', '000000000000000c'].join(''),
     );

@@ -48,7 +48,10 @@ function messageBlock(name: string): string {
   return blockOf(`message ${name.slice(name.lastIndexOf('.') + 1)}`);
 }
 
-/** proto-loader does not report which fields belong to a oneof. */
+/**
+ * Returns the fields of a message's oneof by parsing the .proto text, because proto-loader does not report
+ * them.
+ */
 function membersOfOneof(name: string): readonly string[] {
   const inside = /oneof \w+ \{([^}]*)\}/.exec(messageBlock(name))?.[1] ?? '';
   return [...inside.matchAll(/(\w+) = \d+;/g)].map(([, member]) => member as string);

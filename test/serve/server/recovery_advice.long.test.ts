@@ -64,7 +64,7 @@ const logIn = (member: string): string => join(member, 'wal', readdirSync(join(m
 describe('a member that cannot start prints recovery instructions', () => {
   it('restores from the database if the WAL is truncated below the applied index', async () => {
     const refusal = await refusalOf('cut', (member) => {
-      // The WAL ends with preallocated zeros.
+      // Find the end of the records, because the rest of the WAL file is preallocated zeros.
       const end = readFileSync(logIn(member)).findLastIndex((byte) => byte !== 0);
       truncateSync(logIn(member), end - 100);
     });

@@ -148,7 +148,7 @@ describe('a served member', () => {
         error === null ? resolve(reply?.toString('hex')) : reject(error),
       );
     });
-    // Field 1, SERVING.
+    // The response has field 1 (status) set to 1 (SERVING).
     expect(health).toBe('0801');
     const named = (name: string): Buffer => Buffer.from(`\n${String.fromCharCode(name.length)}${name}`);
     const other = new Promise((resolve) => {
@@ -168,7 +168,7 @@ describe('a served member', () => {
       raw,
       raw,
     );
-    // Field 7: list the services.
+    // Send a reflection request with field 7 (list_services).
     stream.write(Buffer.from('3a0161', 'hex'));
     const listed = await new Promise<string>((resolve) =>
       stream.once('data', (reply: Buffer) => resolve(reply.toString('latin1'))),
@@ -200,7 +200,10 @@ describe('an entry that can not be applied', () => {
     const over = async ({ served }: InProcessDetcd): Promise<void> => {
       while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
     };
-    /** Returns the member's final error. It may become ready before it reaches the entry. */
+    /**
+     * Starts a member and returns the error or log with which it ends. It may fail during startup, or become
+     * ready first and fail when it applies the bad entry.
+     */
     const endOf = async (...args: string[]): Promise<string> => {
       try {
         const member = await start(...args);

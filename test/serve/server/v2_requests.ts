@@ -2,7 +2,7 @@
 export interface HttpRequestSpec {
   readonly method: string;
   readonly path: string;
-  /** A form, or JSON if it begins with a brace. */
+  /** The request body. It is sent as JSON if it begins with a brace, and otherwise as form data. */
   readonly body?: string;
 }
 

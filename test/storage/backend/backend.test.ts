@@ -64,7 +64,8 @@ describe('a batch', () => {
     const { bench, backend } = opened(4);
     for (const key of ['a', 'b']) put(backend, key, '1');
     bench.settle();
-    // The bucket counts as an operation.
+    // Nothing is committed yet. Creating the bucket counts towards the batch limit, so the next put reaches
+    // it.
     expect(contentOfFile(bench.file())).toEqual([]);
     put(backend, 'c', '1');
     bench.settle();
@@ -140,7 +141,8 @@ describe('readers', () => {
     expect(readPairs(backend)).toEqual(['a=1', 'b=2']);
   });
 
-  // etcd 17230: deletes bypassed the buffer, so readers saw the key until the next commit.
+  // Regression test for etcd issue 17230: deletes bypassed the write buffer, so readers saw a deleted key
+  // until the next commit.
   it('do not see a deleted key, committed before or not, even while no commit can start', () => {
     const { bench, backend } = opened();
     put(backend, 'a', '1');
@@ -269,7 +271,7 @@ describe('size and hash', () => {
     for (let i = 0; i < 2000; i++) put(backend, numbered(i), 'x'.repeat(73));
     backend.defragment();
     bench.settle();
-    // 36 elements of 100 bytes a page, against 20 where pages are half full.
+    // After defragmentation, a page holds 36 elements of 100 bytes. A half-full page would hold only 20.
     const leaves = Math.ceil(2000 / 36);
     expect(backend.sizeBytes / 4096).toBeLessThanOrEqual(leaves + 5);
   });
@@ -310,7 +312,7 @@ describe('size and hash', () => {
     const received = new StorageBench();
     received.install(file);
     expect(received.backend().hash()).toBe(backend.hash());
-    // Both metas are valid, so the snapshot survives losing one.
+    // Both of the snapshot's meta pages are valid, so it is still readable if one is destroyed.
     file.fill(0, 0, 4096);
     expect(contentOfFile(file)).toHaveLength(4);
     bench.settle();

@@ -49,13 +49,13 @@ describe('the consistent index', () => {
     expect(stored?.get(text('term'))).toEqual(Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 3));
   });
 
-  // etcd 13766: the index advanced before the apply took the batch lock, so a commit could save it without
-  // the data.
+  // Regression test for etcd issue 13766: the consistent index advanced before the apply took the batch lock,
+  // so a commit could save the index without the entry's data.
   it('is not saved for an entry whose apply has not started', () => {
     const { bench, index, backend } = opened();
     apply(backend, index, 1);
     index.stage({ index: 2, term: 3 });
-    // Something else writes and is committed in between.
+    // Before entry 2 is applied, an unrelated write is committed. That commit must not save index 2.
     backend.lock().put(keyBucket, text('other'), bytes(''));
     backend.unlock();
     backend.commit();
@@ -68,8 +68,8 @@ describe('the consistent index', () => {
     expect(found(bench)).toEqual([2, 3, 3]);
   });
 
-  // etcd 14685: a defragmentation committed the data without the index, and a restart applied the entries
-  // twice.
+  // Regression test for etcd issue 14685: a defragmentation committed the data without the consistent index,
+  // so a restart applied the entries twice.
   it('is saved by every kind of commit', () => {
     const ways: readonly ((backend: Backend) => void)[] = [
       (backend) => backend.onInterval(),

@@ -71,7 +71,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
     weight: 6,
     arbitrary: fc.record({
       kind: fc.constant('write' as const),
-      // A size below 0 deletes.
+      // Each change is a key number and a value size. A negative size deletes the key.
       changes: fc.array(fc.tuple(fc.nat(300), fc.oneof(fc.constant(-1), fc.nat(900), fc.constant(5000))), {
         minLength: 1,
         maxLength: 30,
@@ -267,6 +267,6 @@ it('a crash at any write leaves the last durable commit or the one in progress, 
     }),
     { numRuns: runs(40, 1500) },
   );
-  // The property would be vacuous if these cases did not occur.
+  // Make sure that the runs exercised every kind of crash outcome. Otherwise the test would prove nothing.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(3);
 });

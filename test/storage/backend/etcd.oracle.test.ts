@@ -15,7 +15,7 @@ import { hasEtcd, withEtcd } from '../../etcd_process.ts';
 import { defragmentedByEtcd, snapshotStatus } from './etcdctl.ts';
 import { bytes, contentOf, StorageBench, text } from './support.ts';
 
-/** A put of version 1, as etcd stores it. */
+/** Writes the first version of a key at revision `main`, in the format that etcd stores. */
 function putRevision(backend: Backend, main: number, key: string, value: string): void {
   const writer = new ProtobufWriter();
   const kv = { create_revision: main, mod_revision: main, version: 1, lease: 0n };
@@ -90,7 +90,7 @@ describe.runIf(hasEtcd)('we read the databases of a real etcd', () => {
       }
       for (let i = 0; i < 60; i++) await etcd.call('kv/deleterange', { key: pair(i).key });
       await etcd.call('lease/grant', { ID: '77', TTL: '600' });
-      // Pages that a compaction frees are used again by these.
+      // Compact, and then put more keys, so that the file contains pages that were freed and reused.
       await etcd.call('kv/compaction', { revision: '1000', physical: true });
       await new Promise((resolve) => setTimeout(resolve, 250));
       for (let i = 0; i < 60; i++) await etcd.call('kv/put', pair(i));

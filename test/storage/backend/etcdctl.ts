@@ -10,7 +10,10 @@ export interface SnapshotStatus {
   readonly totalSize: number;
 }
 
-/** Works on a copy in a directory of its own: some tools write to what they open. */
+/**
+ * Writes the file to a temporary directory and runs `work` on that copy, because some tools modify the file
+ * that they open.
+ */
 function withCopy<T>(file: Uint8Array, name: string, work: (directory: string, path: string) => T): T {
   const directory = scratchDirectory();
   try {

@@ -27,8 +27,8 @@ function sample(): Uint8Array {
 }
 
 /**
- * Marks with 1 the bytes that only a checksum could protect: keys, values and the sizes of a leaf's last
- * element.
+ * Returns a mask with 1 for each byte whose corruption only a checksum could detect: keys, values, and the
+ * sizes of a leaf's last element.
  */
 function unprotectedBytes(file: Uint8Array): Uint8Array {
   const marks = new Uint8Array(file.length);
@@ -75,7 +75,7 @@ function silentFlips(file: Uint8Array): { readonly byte: number; readonly place:
     }
     file[at] = before;
   }
-  // Both metas hold the same state here, so damage to either is harmless.
+  // Both meta pages hold the same state here, so a flipped bit in either one is harmless.
   expect(seen.harmless).toBeGreaterThanOrEqual((2 * pageBytes * 8) / bitStep - 1);
   expect(seen.detected).toBeGreaterThan(10_000 / bitStep);
   return silent;

@@ -5,7 +5,10 @@ import { type BytesOnDemand, bytesOf } from '../../../core/ports.ts';
 import { runs } from '../../runs.ts';
 import { bytes, numbered, path, StorageBench, text } from './support.ts';
 
-/** A put of `length` bytes, or a delete. After each round, one earlier write may be serialized. */
+/**
+ * A change to one key: a put of `length` bytes, or a delete if `length` is null. A round is one commit's
+ * changes, after which the test may serialize one earlier disk write.
+ */
 type Change = readonly [key: number, length: number | null];
 type Round = readonly [changes: readonly Change[], serialized: number | null];
 
@@ -17,7 +20,7 @@ const rounds: fc.Arbitrary<Round[]> = fc.array(
   { minLength: 2, maxLength: 12 },
 );
 
-/** Runs the rounds on a database and calls `write` for every disk write. */
+/** Commits each round's changes to a database, and calls `write` for every resulting disk write. */
 function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | BytesOnDemand) => void) {
   const bench = new StorageBench();
   const { disk } = bench;
@@ -37,7 +40,7 @@ function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | Bytes
     }
     database.commit(transaction);
     yield;
-    // The last commit is torn by the crash.
+    // Leave the last commit unsynced, so that the crash tears it.
     if (at < steps.length - 1) bench.settle();
   }
   bench.crash('tear');

@@ -3,7 +3,7 @@ import { TreeNode } from '../../../core/storage/backend/tree.ts';
 import { splitNode } from '../../../core/storage/backend/write_bucket.ts';
 import { bytes, numbered } from './support.ts';
 
-/** A leaf whose elements take these sizes on a page. */
+/** Builds a B+tree leaf whose elements take up these numbers of bytes on a page. */
 function leafOf(sizes: readonly number[]): TreeNode {
   const node = new TreeNode(true, 0);
   sizes.forEach((size, i) => node.put(numbered(i), bytes('x'.repeat(size - 16 - 11)), false));
@@ -16,7 +16,7 @@ function counts(sizes: readonly number[], fillPercent = 0.5): number[] {
 
 const repeated = (count: number, size: number): number[] => Array.from({ length: count }, () => size);
 
-// The header takes 16 bytes of a page.
+// The sizes in these tests allow for a page's 16-byte header.
 describe('a node is split', () => {
   it('only when it fills its page up to the seal', () => {
     expect(counts([...repeated(40, 100), 71])).toEqual([41]);

@@ -15,12 +15,12 @@ export function bytes(content: string): Uint8Array {
   return toBytes(fromText(content));
 }
 
-/** A key that sorts as its number does. */
+/** Returns a key that contains `index`, zero-padded so that the keys sort in numeric order. */
 export function numbered(index: number, prefix = 'key'): ByteString {
   return fromText(`${prefix}${String(index).padStart(8, '0')}`);
 }
 
-/** Every pair of a bucket and of the buckets within, as lines. */
+/** Lists every key-value pair of a bucket and its nested buckets, one per line. */
 export function contentOf(bucket: BucketReader, prefix = ''): string[] {
   const lines: string[] = [];
   const cursor = bucket.cursor();
@@ -87,7 +87,7 @@ export class StorageBench extends DiskBench {
     return this.disk.read(path, 0, this.disk.sizeBytes(path));
   }
 
-  /** Replaces the file durably. */
+  /** Replaces the database file with `file`, and syncs it. */
   install(file: Uint8Array): void {
     if (this.disk.sizeBytes(path) >= 0) this.disk.truncate(path, 0);
     this.disk.write(path, 0, file);

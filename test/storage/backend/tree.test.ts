@@ -32,7 +32,8 @@ describe('pages', () => {
       });
       return database.meta.highWater;
     });
-    // 5000 elements of 16 + 11 + 73 bytes: 20 and 36 a page.
+    // Each of the 5000 elements takes 16 + 11 + 73 bytes. A page holds 20 of them at the first fill factor,
+    // and 36 at the second.
     expect(sizes[0]).toBeGreaterThanOrEqual(250);
     expect(sizes[0]).toBeLessThan(262);
     expect(sizes[1]).toBeGreaterThanOrEqual(139);
@@ -75,7 +76,8 @@ describe('pages', () => {
       'bucket/key00000000=value',
       'bucket/z=1',
     ]);
-    // Two metas, the root with the inline bucket, and the page freed by the last commit.
+    // The pages in use are the two meta pages, the root page with the inline bucket, and the page that the
+    // last commit freed.
     expect(inUse()).toBeLessThanOrEqual(4);
   });
 
@@ -94,7 +96,8 @@ describe('pages', () => {
       sizes.push(transaction.root.cursor().first() ? rootValueSize(transaction.root) : -1);
       transaction.end();
     }
-    // Inline with one element, then only the 16-byte bucket header, then inline and empty.
+    // The size of the bucket's value in its parent, at three stages: stored inline with one element, moved
+    // out so that only its 16-byte header remains, and inline again but empty.
     expect(sizes).toEqual([16 + 16 + 16 + 11 + 10, 16, 16 + 16]);
   });
 });
@@ -157,7 +160,8 @@ const anyValue = fc.oneof(
 const anyChange = fc.oneof(
   { weight: 5, arbitrary: fc.tuple(fc.constant('put' as const), anyKey, anyValue) },
   { weight: 3, arbitrary: fc.tuple(fc.constant('delete' as const), anyKey, fc.constant(0)) },
-  // Runs of keys make trees of several levels, their deletion makes merges.
+  // `fill` and `clear` change many consecutive keys. That builds trees with several levels, and makes their
+  // nodes merge.
   {
     weight: 1,
     arbitrary: fc.tuple(
@@ -197,7 +201,10 @@ function sortedPairs(model: ReadonlyMap<ByteString, string>): [ByteString, strin
   return [...model].sort(([a], [b]) => compareStrings(a, b));
 }
 
-/** Walks forward, backward, and seeks around a probe. */
+/**
+ * Checks that the bucket has the same content as the model, by iterating forwards and backwards and by
+ * seeking to `probe`.
+ */
 function expectSame(
   bucket: { cursor(): ReturnType<WriteBucket['cursor']>; get(key: ByteString): Uint8Array | undefined },
   model: ReadonlyMap<ByteString, string>,

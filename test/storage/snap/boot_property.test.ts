@@ -45,8 +45,8 @@ const snapToken = 2;
 const [walDirectory, snapDirectory] = ['wal', 'snap'];
 
 /**
- * A member's storage in etcd's order: a snapshot's file, then its record in the log, then the release of old
- * files.
+ * Drives a member's WAL and snapshot files in the same order as etcd: it saves a snapshot's file, then writes
+ * its record to the WAL, and then releases old files.
  */
 class Storage {
   readonly bench: DiskBench;
@@ -58,7 +58,7 @@ class Storage {
   private acked = 0;
   private snapped = 0;
   private nextToken = 10;
-  /** The action to run when each token completes. */
+  /** The callback to run when a disk operation completes, by the operation's token. */
   private readonly followUps = new Map<number, () => void>();
   failed = false;
   readonly seen = { fromSnapshot: 0, purged: 0, broken: 0, failed: 0 };

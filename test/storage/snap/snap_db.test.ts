@@ -76,7 +76,8 @@ describe('old backends', () => {
     const bench = new SnapBench();
     for (const index of [3, 5, 8]) received(bench, index);
     bench.dbs.pin(3);
-    // The snapshot was received twice, and one of the two is ignored.
+    // Pin it a second time and unpin it once, as when a snapshot is received twice and one copy is ignored.
+    // It must stay pinned.
     bench.dbs.pin(3);
     bench.dbs.unpin(3);
     expect(bench.dbs.release(8)).toBe(1);

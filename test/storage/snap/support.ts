@@ -14,7 +14,7 @@ export function snapshot(index: number, term = 1, data = `state ${index}`): Snap
 
 export const mark = (index: number, term = 1) => ({ index, term });
 
-/** A disk with a directory of snapshots. `done` lists the tokens that have completed. */
+/** A test disk with a snapshot directory. `done` lists the tokens of the operations that have completed. */
 export class SnapBench extends DiskBench {
   readonly ids = new NodeIdTable();
   publisher = new Publisher(this.disk, stepToken);

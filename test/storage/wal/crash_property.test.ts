@@ -29,7 +29,10 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** Runs a log through crashes and compares it with the list of its records. */
+/**
+ * Writes to a WAL and crashes it, and compares each recovered WAL with a list of the records that were
+ * written.
+ */
 class Run {
   private readonly log: RecordedLog;
   private readonly bench: WalBench;
@@ -41,7 +44,7 @@ class Run {
   constructor(seed: string, segmentBytes: number, settled: boolean, preallocationBytes: number) {
     this.log = new RecordedLog(seed, segmentBytes);
     this.bench = this.log.bench;
-    // Preallocation takes effect from the first recovery.
+    // The WAL already exists, so this setting takes effect only when it is reopened after the first crash.
     this.bench.preallocationBytes = preallocationBytes;
     // Half of the runs finish creating the WAL first. Otherwise most crashes would hit its creation.
     if (settled) this.bench.settle();
@@ -107,6 +110,6 @@ it('recovers every acknowledged record and no unwritten one, after any crash', (
     ),
     { numRuns: runs(150, 5000) },
   );
-  // The property would be vacuous if these cases did not occur.
+  // Make sure that the runs exercised every kind of recovery. Otherwise the test would prove nothing.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(10);
 });

@@ -37,7 +37,7 @@ function rewritten(bytes: Uint8Array): { readonly bytes: Uint8Array; readonly co
     }
     if (reader.type === RecordType.entry) bench.wal?.save(null, [readEntry(record)]);
     if (reader.type === RecordType.state) bench.wal?.save(codec.read(record), []);
-    // The third record, an empty snapshot, is part of a new log.
+    // Skip the third record, an empty snapshot, because creating a new WAL already writes it.
     if (reader.type === RecordType.snapshot && position > 2)
       bench.wal?.saveSnapshot(readSnapshotMark(record));
   }
@@ -71,7 +71,7 @@ describe.runIf(hasEtcd)('a log that a real etcd wrote', () => {
     const ids = new NodeIdTable();
     const whole = openWal(bench.disk, directory, noSnapshot, { stepToken, ids });
     expect(whole.entries.length).toBe(whole.hardState.commit);
-    // The vote is the member's own id, which is also in the metadata.
+    // The member voted for itself, so the vote must equal the member id in the WAL's metadata.
     const own = new ProtobufReader(whole.metadata);
     own.next();
     expect(ids.foreign(whole.hardState.vote)).toBe(own.uint64());

@@ -105,8 +105,8 @@ class Run {
   }
 
   /**
-   * Flips at most one bit between recoveries. The CRC would detect more, but next to zeros they can look like
-   * a torn tail.
+   * Flips one bit in a WAL file, at most once between two recoveries. The CRC would also detect several
+   * flips, but next to zero bytes they can be mistaken for a torn write at the end of the log.
    */
   private rot(size: number): void {
     const names = this.bench.disk.list(directory);
@@ -184,8 +184,8 @@ class Run {
   }
 
   /**
-   * Checks that the content is a prefix of what was written. It must include every acknowledged record unless
-   * the disk lied.
+   * Checks that the recovered content is a prefix of what was written. It must include every acknowledged
+   * record, unless the disk has falsely reported a sync as successful.
    */
   private keepPrefix(text: string): void {
     const { log } = this;

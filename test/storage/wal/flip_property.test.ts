@@ -24,7 +24,10 @@ function outcome(bench: WalBench, path: string, bytes: Uint8Array, original: Uin
   }
 }
 
-/** Flips these bits, one at a time; each must be harmless or an error. Returns the errors' kinds. */
+/**
+ * Flips each of these bits in turn and recovers the WAL. Recovery must either return the original content or
+ * report an error. Returns the kinds of the errors.
+ */
 function flipEach(bench: WalBench, path: string, bits: readonly number[]): string[] {
   const original = bench.bytes(path);
   const expected = contentText(bench.recover());

@@ -3,14 +3,20 @@ import { type Entry, EntryType, type HardState, makeEntry } from '../../../core/
 import type { RecoveredWal } from '../../../core/storage/wal/recover.ts';
 import { state } from './support.ts';
 
-/** A save described relative to the current log, so that any sequence of plans is valid for Raft. */
+/**
+ * Describes one call of the WAL's `save`, relative to the log's current state. That way any random sequence
+ * of plans produces a log that is valid for Raft.
+ */
 export interface SavePlan {
   /** The term increases by this much. In a new term, the vote goes to `vote`. */
   readonly termUp: number;
   readonly vote: number;
-  /** New entries start this far before the end, but above the commit index. */
+  /**
+   * How many entries at the end of the log the new entries overwrite. Committed entries are never
+   * overwritten.
+   */
   readonly back: number;
-  /** Bytes of each new entry's data; all zero if `zeros`. */
+  /** The size of each new entry's data. If `zeros` is true, the data consists of zero bytes. */
   readonly sizes: readonly number[];
   readonly zeros: boolean;
   readonly commitUp: number;

@@ -1,6 +1,9 @@
 import { withEtcd } from '../../etcd_process.ts';
 
-/** Files of a member directory by name; a log's preallocated end is cut to one page of zeros. */
+/**
+ * The files of a member's data directory, by name. The preallocated space at the end of a WAL file is
+ * shortened to one page of zeros.
+ */
 export interface MemberFiles {
   readonly wal: ReadonlyMap<string, Uint8Array>;
   readonly snap: ReadonlyMap<string, Uint8Array>;

@@ -59,7 +59,7 @@ it('reads and appends to a WAL whose vote is a 64-bit id', () => {
   const at = Array.from(whole.subarray(bytes.length)).join(' ');
   expect(at).toContain(Array.from(data).join(' '));
   expect(bench.recover().hardState).toMatchObject({ term: 2, commit: 0 });
-  // Small ids mean the same with any table.
+  // Small member ids need no translation, so they decode to the same value with any id table.
   const { bench: small } = walWith([[state(1, 3, 0), []]]);
   const opened = openWal(small.disk, directory, { index: 0, term: 0 }, { stepToken, ids });
   expect(opened.hardState).toEqual(state(1, 3, 0));

@@ -8,7 +8,10 @@ export class RecordedLog {
   records: LogRecord[] = [];
   /** How many of the records a completed sync covers. */
   acked = 0;
-  /** Earlier record lists that a recovery truncated. */
+  /**
+   * Earlier versions of `records`, from before a recovery truncated it. A stale disk read can bring their
+   * records back.
+   */
   private cutOff: LogRecord[][] = [];
   private readonly recordsByToken = new Map<number, number>();
   private nextToken = 100;

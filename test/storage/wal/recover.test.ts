@@ -214,8 +214,8 @@ describe('a torn tail', () => {
   const long = entry(5, 2, 'x'.repeat(3000));
 
   /**
-   * A log whose last record has lost the sectors from `from` to `to`, counted from the frame's first whole
-   * sector.
+   * Builds a WAL whose last record is torn: its sectors from `from` to `to` are zeroed. Sectors are counted
+   * from the first one that lies entirely within the record's frame.
    */
   function torn(from: number, to: number) {
     const { bench } = walWith([...saved, [null, [long]]]);

@@ -19,7 +19,7 @@ export function state(term: number, vote: number, commit: number): HardState {
   return { term, vote: nodeId(vote), commit };
 }
 
-/** A disk with a log on it. `done` lists the tokens that have completed. */
+/** A test disk with a WAL on it. `done` lists the tokens of the syncs that have completed. */
 export class WalBench extends DiskBench {
   wal: Wal | null = null;
   readonly done: number[] = [];
@@ -106,7 +106,10 @@ export function walWith(
   return { bench, wal };
 }
 
-/** Starts of the frames in a file's bytes, and the end of the last one. */
+/**
+ * Returns the offset at which each frame of a WAL file starts, followed by the offset at which the last one
+ * ends.
+ */
 export function frameStarts(bytes: Uint8Array): number[] {
   const starts: number[] = [];
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

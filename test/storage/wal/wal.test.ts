@@ -15,8 +15,8 @@ function fromHex(text: string): Uint8Array {
   return Uint8Array.from(text.split(' '), (byte) => Number.parseInt(byte, 16));
 }
 
-// Bytes of a log that etcd 3.4.23 wrote. Where a record's data is not known, the chain starts from the
-// checksum before it.
+// The expected bytes in these tests come from a WAL that etcd 3.4.23 wrote. Each record's CRC continues from
+// the previous record's. Where that record's data is not known, the test starts from its recorded checksum.
 const metadataCrc = crcOf('08 01 10 fc b5 88 d4 09 1a 16');
 const confChangeCrc = crcOf('08 02 10 a5 f4 ce a2 09 1a 66');
 

@@ -74,7 +74,8 @@ class Pair {
     const password = this.passwords.get(name) ?? '';
     const reply = await this.there.reply('auth/authenticate', { name, password });
     const here = errorOf(this.here.auth.checkPassword(text(name), text(password)));
-    // Not compared: etcd 3.4 stores a password that is given for a no-password user.
+    // Compare only the outcomes, not the stored password, because etcd 3.4 stores a password even for a user
+    // that was created without one.
     expect(`${name} ${formatOurOutcome(here)}`).toBe(`${name} ${formatEtcdOutcome(reply)}`);
     if (reply.kind === 'ok') this.there.token = String(reply.body['token']);
     return reply.kind === 'ok';
@@ -89,7 +90,10 @@ class Pair {
   }
 }
 
-/** etcd 3.4 finds only the first of several permissions on one key, so it can store a duplicate. */
+/**
+ * Whether etcd 3.4 may handle this grant differently from detcd. It finds only the first of several
+ * permissions on one key, so it can store a duplicate.
+ */
 function isLooserIn34({ auth }: AuthBench, operation: Operation): boolean {
   if (operation.kind !== 'grantPermission') return false;
   const known = auth.roleGet(text(operation.name));
@@ -259,7 +263,10 @@ function randomRequest(random: RandomStream): RequestOp {
   }
 }
 
-/** Avoids empty ranges, for which etcd's result depends on the shape of its interval tree. */
+/**
+ * Picks a random range end for `key`. It avoids empty ranges, for which etcd's result depends on the shape of
+ * its interval tree.
+ */
 function randomEnd(random: RandomStream, key: ByteString): ByteString {
   for (;;) {
     const end = random.pick(requestEnds) as ByteString;
@@ -267,7 +274,10 @@ function randomEnd(random: RandomStream, key: ByteString): ByteString {
   }
 }
 
-/** Avoids what etcd 3.4 does not check: nested txns, and the `prev_kv` and lease of puts. */
+/**
+ * Generates a random txn. It avoids the features whose permissions etcd 3.4 does not check: nested txns, and
+ * the `prev_kv` and lease of a put.
+ */
 function randomTxn(random: RandomStream, key: ByteString, range_end: ByteString): TxnRequest {
   const op: RequestOp = random.chance(1, 2)
     ? { kind: 'put', put: { key } }

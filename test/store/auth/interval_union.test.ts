@@ -44,7 +44,8 @@ describe('a union of intervals', () => {
         const wanted = keys.filter((key) => inside(key, queried));
         fc.pre(queried.high === null || queried.low < queried.high);
         const expected = wanted.every((key) => intervals.some((each) => inside(key, each)));
-        // An unbounded range includes keys after the last one listed here.
+        // A query without an upper bound also covers keys beyond those in `keys`, so it is contained only if
+        // some interval is unbounded too.
         const open = queried.high !== null || intervals.some((each) => each.high === null);
         expect(new IntervalUnion(intervals).contains(queried)).toBe(expected && open);
         if (expected && open) contained++;

@@ -8,7 +8,7 @@ import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { formatOurOutcome, formatEtcdOutcome } from './operations.ts';
 import { valueOf } from './support.ts';
 
-/** Both sides use the same key pair. */
+/** detcd and the real etcd use the same key pair, so that each can verify the other's tokens. */
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 
 const signer: JwtSigner = {
@@ -30,7 +30,7 @@ describe.runIf(hasEtcd)('JWTs compared with a real etcd', () => {
     const keys = `pub-key=${files.public},priv-key=${files.private}`;
     const args = ['--bcrypt-cost=4', `--auth-token=jwt,${keys},sign-method=RS256,ttl=10m`];
     try {
-      // etcd reads the keys once, at startup.
+      // etcd reads the key files only at startup, so they can be deleted afterwards.
       etcd = await EtcdProcess.start({ args });
     } finally {
       rmSync(directory, { recursive: true });
@@ -44,7 +44,10 @@ describe.runIf(hasEtcd)('JWTs compared with a real etcd', () => {
     await etcd.call('auth/enable', {});
   });
 
-  /** The initial revision, plus two added users and one role grant. */
+  /**
+   * The expected auth revision. It starts at 1, and adding two users and granting one role increment it three
+   * times.
+   */
   const revision = 4;
 
   function made(username: string, at = revision): ByteString {

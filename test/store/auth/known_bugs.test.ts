@@ -57,13 +57,15 @@ describe('tokens', () => {
     const token = valueOf(auth.authenticate(text('ann'), auth.newSimpleToken(), 9, 0));
     const admitted = valueOf(auth.authInfo(token, 0));
     expect(auth.checkPut(admitted, text('a'))).toBe(null);
-    // Any auth change between admission and apply has this effect, even an unrelated one.
+    // Any auth change between accepting a request and applying it makes the request fail, even an unrelated
+    // change.
     done(auth.roleAdd(text('unrelated')));
     expect(auth.checkPut(admitted, text('a'))).toBe('authOldRevision');
     expect(auth.checkRange(admitted, text('a'))).toBe('authOldRevision');
     expect(auth.checkDeleteRange(admitted, text('a'))).toBe('authOldRevision');
     expect(authErrors.authOldRevision.message).toBe('etcdserver: revision of auth store is old');
-    // The same token, admitted again.
+    // A retry with the same token succeeds, because looking up the token again yields the current auth
+    // revision.
     expect(auth.checkPut(valueOf(auth.authInfo(token, 0)), text('a'))).toBe(null);
   });
 

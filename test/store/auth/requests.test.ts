@@ -27,7 +27,8 @@ describe('required permissions', () => {
       'permissionDenied',
     ]);
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe('userEmpty');
-    // A stale token is accepted, because etcd checks only the user's current role.
+    // An outdated auth revision is accepted here, because etcd checks only whether the user currently has the
+    // root role.
     expect(checkAuth(made.auth, { username: text('root'), revision: 1 }, bare(kind), () => [])).toBe(null);
     done(made.auth.disable());
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe(null);

@@ -342,7 +342,7 @@ describe('requests', () => {
     expect(JSON.stringify(change)).not.toContain('"secret"');
     bench.enable();
     for (const request of [proposed, without]) applyAuthRequest(bench.auth, request, 5);
-    // As an etcd 3.4 proposes it.
+    // Apply a request with a plaintext password, as an etcd 3.4 member would propose it.
     applyAuthRequest(
       bench.auth,
       { kind: 'user_add', user_add: { name: text('b'), password: text('secret') } },

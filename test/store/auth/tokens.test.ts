@@ -72,7 +72,7 @@ describe('simple tokens', () => {
     expect(tokens.info(used, 1, 5 * nsPerSecond)).toEqual({ username: 'u', revision: 1 });
     expect(tokens.size).toBe(49);
     grant(50, 11);
-    // The one used at 5 s and the new one.
+    // Only two tokens remain: the one that was used at 5 s, and the new one.
     expect(tokens.size).toBe(2);
   });
 

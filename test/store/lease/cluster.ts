@@ -17,7 +17,7 @@ export type Entry =
       readonly kind: 'checkpoint';
       readonly id: LeaseId;
       readonly seconds: number;
-      /** The renewal on the leader that waits for this checkpoint. */
+      /** The lease renewal that is waiting on the leader for this checkpoint to be applied, or null. */
       readonly renewal: PendingRenewal | null;
     };
 

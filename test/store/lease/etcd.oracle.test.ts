@@ -12,7 +12,10 @@ interface TimeToLiveJson {
   readonly keys?: readonly string[];
 }
 
-/** The granted TTL by lease id. Both sides must report these, and the keys below. */
+/**
+ * The TTL to grant for each lease id. Both detcd and etcd must report these TTLs, and the attached keys in
+ * `keysAfter`.
+ */
 const granted = { '5': 100, '77': 9_000_000_000, '-9': 4000 } as const;
 const puts = [
   ['z', '5'],

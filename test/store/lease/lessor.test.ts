@@ -240,7 +240,8 @@ describe('a leader change', () => {
     const expiries = leases.map(({ expiryMs }) => expiryMs);
     const inARow = expiries.map((at, i) => (expiries[i + leaseRevokesPerSecond] ?? Infinity) - at);
     expect(Math.min(...inARow)).toBeGreaterThanOrEqual(1000);
-    // They are not delayed more than needed: about 75% of the rate.
+    // The expiries must not be spread out more than needed. They should occur at about 75% of the maximum
+    // revocation rate.
     expect((expiries.at(-1) ?? 0) - (expiries[0] ?? 0)).toBeLessThan((count / 700) * 1000);
   });
 

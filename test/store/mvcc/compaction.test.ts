@@ -16,7 +16,10 @@ function stored(bench: StoreBench): string {
   return parts.join(' ');
 }
 
-/** a at 2 and 3, b at 4, a deleted at 5, c at 6, b at 7. */
+/**
+ * Returns a store with this history: a is put at revisions 2 and 3, b at 4, a is deleted at 5, c is put at 6,
+ * and b again at 7.
+ */
 function filled(): StoreBench {
   const bench = new StoreBench();
   for (const key of ['a', 'a', 'b']) put(bench.store, key);
@@ -183,7 +186,8 @@ describe('compaction progress', () => {
     bench.store.compactStep();
     const seen = { left: stored(bench), finished: bench.store.finishedCompactRevision };
     expect(seen).toEqual({ left: '6 7', finished: 7 });
-    // Both were in the lost batch, so both are undone.
+    // The deletions and the record that the compaction finished were in the same uncommitted batch, so the
+    // crash undoes both.
     bench.crash('drop');
     expect(stored(bench)).toBe('2 3 4 x5 6 7');
     expect([bench.store.finishedCompactRevision, bench.store.compactRevision]).toEqual([-1, 7]);

@@ -19,7 +19,7 @@ type Operation =
 
 type Call =
   | { readonly kind: 'txn'; readonly operations: readonly Operation[] }
-  /** Counted back from the newest revision. */
+  /** A compaction at `back` revisions before the newest. */
   | { readonly kind: 'compact'; readonly back: number };
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f'] as ByteString[];
@@ -57,7 +57,7 @@ function message(write: (writer: ProtobufWriter) => void): Uint8Array {
   return writer.finish();
 }
 
-/** etcdserverpb.RequestOp: 2 is a put, 3 a delete. */
+/** Encodes an etcdserverpb.RequestOp, in which field 2 is a put and field 3 a delete. */
 function writeOperation(writer: ProtobufWriter, one: Operation): void {
   writer.message(one.kind === 'put' ? 2 : 3, one, (inner) => {
     inner.byteString(1, one.key);

@@ -9,7 +9,10 @@ import { digestOf, writeTxn } from './arbitraries.ts';
 import { applyTo, type Change, Model, type ModelChange } from './model.ts';
 import { everything, StoreBench } from './support.ts';
 
-/** Fails on attach and detach calls that would confuse a lessor. */
+/**
+ * A fake lessor that fails the test on an inconsistent call, such as attaching a key that is already
+ * attached.
+ */
 class Attachments implements LeaseAttachments {
   readonly leaseOf = new Map<ByteString, LeaseId>();
 
@@ -25,7 +28,10 @@ class Attachments implements LeaseAttachments {
 
 type Step =
   | { readonly kind: 'write'; readonly changes: readonly Change[] }
-  /** `part` is the position between the last compaction and the current revision, in thousandths. */
+  /**
+   * A compaction. `part` selects its revision, from 0 for the last compacted revision to 1000 for the current
+   * one.
+   */
   | { readonly kind: 'compact'; readonly part: number }
   | { readonly kind: 'remove'; readonly revisions: number }
   | { readonly kind: 'commit' | 'reopen' | 'restore' }
@@ -72,7 +78,10 @@ class Run {
   private readonly model = new Model();
   private leases = new Attachments();
   private bench: StoreBench;
-  /** The store's position after each write or compaction. A crash must roll back to one of them. */
+  /**
+   * The store's revision and compact revision after each write or compaction. A crash must roll the store
+   * back to one of these.
+   */
   private positions: { readonly revision: number; readonly compactRevision: number }[];
   /** Index of the oldest position that a crash may roll back to. */
   private durable = 0;
@@ -190,7 +199,10 @@ class Run {
     expect(new Map(attached.map(({ key, lease }) => [key, lease]))).toEqual(this.leases.leaseOf);
   }
 
-  /** If the compact revision changed a key several times, only the last change is kept. */
+  /**
+   * Returns the changes that can still be read after the last compaction. If the compact revision changed a
+   * key several times, only the last of those changes remains.
+   */
   private readable(changes: readonly ModelChange[]): ModelChange[] {
     const { compactRevision } = this.model;
     return changes.filter(({ main, key }, at) => {

@@ -68,7 +68,10 @@ function formatEvent(event: V2Event): string {
   return `${text(eventJson(withoutPrefix(event, keysNamespace)))}\n`;
 }
 
-/** The event that a watch gets immediately, or null if it would wait. */
+/**
+ * Returns the event that a watch at `waitIndex` gets immediately from the history, or null if the watch would
+ * have to wait.
+ */
 function waitAt(
   store: V2Store,
   { path, recursive, waitIndex }: { path: string; recursive: boolean; waitIndex: number },
@@ -120,7 +123,7 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
     }
     const stats = await requestV2Api(etcd, 'GET', '/v2/stats/store');
     expect(withoutClock(text(store.statsJson()))).toBe(withoutClock(stats.body));
-    // Every kind of response occurred.
+    // Check that the random requests produced every kind of response.
     const seen = [...codes.keys()].toSorted((a, b) => (a < b ? -1 : 1));
     const errors = '100 101 102 104 105 107 108';
     const actions = 'compareAndDelete compareAndSwap create delete get set update';

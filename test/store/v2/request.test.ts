@@ -93,14 +93,15 @@ describe('v2 requests in the log', () => {
   });
 
   it('no method name parses as the nested Request of an InternalRaftRequest', () => {
-    // To parse there, every field would need the right wire type and no truncation.
+    // For a method name to be mistaken for a nested Request, its bytes would have to parse as complete
+    // protobuf fields with the right wire types.
     const varints = new Set([1, 5, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17]);
     for (const method of ['PUT', 'POST', 'DELETE', 'QGET', 'SYNC']) {
       const first = method.charCodeAt(0);
       const [field, type] = [first >> 3, first & 7];
       expect(varints.has(field)).toBe(true);
-      // Of P, D, Q and S, only P is a valid tag (field 10, varint). The byte after its value has an invalid
-      // wire type.
+      // Of the first letters P, D, Q and S, only P is a valid protobuf tag (field 10, varint). The next
+      // letter is then its value, and the third has an invalid wire type.
       if (type === 0) expect(method.charCodeAt(2) & 7).toBeGreaterThan(2);
       else expect(type).not.toBe(0);
     }

@@ -214,7 +214,8 @@ describe('expiry in the v2 store', () => {
     bench.nowNs += 5n * secondNs;
     expect(bench.get('/a')).toContain('"ttl":1');
     bench.nowNs += secondNs;
-    // Past due by less than a second: 0 is left out, as in Go.
+    // The node is overdue by less than a second, so its TTL is 0. A zero TTL is omitted from the JSON, as in
+    // etcd.
     expect(bench.get('/a')).toContain('00000001Z","modifiedIndex"');
     bench.nowNs += 10n * secondNs;
     expect(bench.get('/a')).toContain('"ttl":-10');
@@ -233,7 +234,7 @@ describe('expiry in the v2 store', () => {
     bench.sync(4n);
     expect(watcher.take()).toBe(null);
     bench.sync(5n);
-    // Equal times: the path decides, so that all members agree.
+    // Nodes with equal expiry times expire in path order, so that all members agree.
     expect([watcher.take()?.node.key, watcher.take()?.node.key, watcher.take()]).toEqual([
       '/1/a',
       '/1/b',

@@ -32,7 +32,7 @@ export class Bench {
     this.store = store;
   }
 
-  /** Applies a logged request and returns the response as JSON. */
+  /** Applies a request as if it came from the Raft log, and returns the response as JSON. */
   apply(method: string, path: string, value = '', rest: Partial<V2Request> = {}): string {
     const applied = applyV2(this.store, buildRequest({ method, path, value, rest }), this.nowNs);
     if (applied.kind === 'event') return text(eventJson(applied.event));

@@ -121,11 +121,12 @@ describe('watches of the v2 store', () => {
     bench.apply('DELETE', '/f');
     expect(taken(bench.watch('/d/x', { since }))).toEqual(['delete /1/d']);
     expect(taken(bench.watch('/e/x', { since }))).toEqual(['expire /1/e']);
-    // Not a descendant, but it has the same string prefix.
+    // `/dx` is not inside `/d`, but it starts with the same characters, so it also gets that directory's
+    // deletion.
     expect(taken(bench.watch('/dx', { since }))).toEqual(['delete /1/d']);
     expect(taken(bench.watch('/f/x', { since }))).toEqual([]);
     expect(taken(bench.watch('/g', { since }))).toEqual([]);
-    // Creating the directory does not match.
+    // Even from index 1, the watch skips the creation of the parent directory and gets only its deletion.
     expect(taken(bench.watch('/d/x', { since: 1n }))).toEqual(['delete /1/d']);
   });
 
@@ -218,7 +219,8 @@ describe('properties of the v2 store', () => {
           if (event === null) break;
           fromHistory.push(event);
         }
-        // The history also includes hidden nodes, and does not keep `etcdIndex`.
+        // Events replayed from the history differ from live ones in two ways: they include hidden nodes, and
+        // they do not keep `etcdIndex`.
         const visible = fromHistory.filter(({ node }) => !node.key.includes('/_'));
         expect(visible.map((event) => ({ ...event, etcdIndex: eventIndex(event) }))).toEqual(events);
       }),

@@ -39,7 +39,8 @@ const change: fc.Arbitrary<Change> = fc.oneof(
   { weight: 3, arbitrary: fc.tuple(name, fc.constantFrom('1', '2', 'long value')) },
   { weight: 1, arbitrary: fc.tuple(name, fc.constant(null)) },
 );
-// Keys are unique, as the API requires. A compaction at that revision would drop all but a key's last change.
+// Each txn changes a key at most once, as the API requires. Otherwise a compaction at that revision would
+// drop all but the key's last change.
 const changes = fc.uniqueArray(change, { minLength: 1, maxLength: 4, selector: ([key]) => key });
 const stream = fc.nat(2);
 const kind = <Kind extends string>(...kinds: Kind[]): fc.Arbitrary<Kind> => fc.constantFrom(...kinds);
@@ -90,7 +91,10 @@ const limits: fc.Arbitrary<Partial<WatchLimits>> = fc.record({
 
 interface Client {
   readonly stream: WatchStream;
-  /** By watch id. Canceled watchers stay until the id is reused. */
+  /**
+   * The checker of each watcher's responses, by watch id. A canceled watcher's entry stays until its id is
+   * reused.
+   */
   readonly watchers: Map<number, WatcherOracle>;
 }
 

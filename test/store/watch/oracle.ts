@@ -9,7 +9,10 @@ export class History {
   private readonly states = new Map<number, ReadonlyMap<string, KeyValue>>([[1, new Map()]]);
   revision = 1;
 
-  /** Later changes of a key in the same transaction see the earlier ones. */
+  /**
+   * Records one transaction as the next revision. A later change of a key sees the transaction's earlier
+   * changes.
+   */
   add(changes: readonly Change[]): void {
     const main = this.revision + 1;
     const state = new Map(this.states.get(this.revision));
@@ -48,10 +51,11 @@ const nothing = { create_revision: 0, version: 0, value: text(''), lease: 0n };
 
 export interface Expectation {
   readonly range: KeyRange;
-  /** First revision of interest. */
+  /** The first revision whose events the watcher must receive. */
   readonly start: number;
   /**
-   * The lowest revision that a progress notification may report. A future watcher gets none before its start.
+   * The lowest revision that a progress notification may report. A watcher that starts at a future revision
+   * gets none before then.
    */
   readonly progressFrom: number;
   readonly noPut: boolean;

@@ -39,7 +39,7 @@ describe('progress on request', () => {
     expect(stream.requestProgress()).toBe(true);
     expect(take(stream)).toEqual(['#1 @2 a=1@2', '#-1 @2']);
 
-    // A victim is not synced either.
+    // A victim (a watcher whose events did not fit into its stream's queue) does not count as synced either.
     bench.put('a', '2');
     bench.put('a', '3');
     expect(take(stream)).toHaveLength(2);

@@ -19,7 +19,7 @@ describe('slow clients', () => {
     expect(bench.watch.victimCount).toBe(0);
     bench.put('b');
     expect(bench.watch.victimCount).toBe(1);
-    // Each dequeued response frees one slot. Two of these four are in the channel.
+    // Taking four responses frees only two slots, because the two `created` responses do not use the channel.
     take(stream, 4);
     for (let i = 0; i < 3; i++) bench.put('a');
     expect(bench.watch.victimCount).toBe(2);

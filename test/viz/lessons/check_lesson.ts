@@ -44,8 +44,8 @@ function checkChinese(text: LessonText, scene: Scene): void {
 }
 
 /**
- * Checks that the statements match the entries of statement_checks.ts one to one, and that each entry's
- * conditions hold.
+ * Checks that each statement in a lesson's text has exactly one entry in statement_checks.ts, and that the
+ * entry's conditions hold in the run.
  */
 function checkStatements(texts: readonly LessonText[], known: StatementChecks, scene: Scene): void {
   const entries = Object.entries(known).map(([template, check]) => {
@@ -113,7 +113,7 @@ export function checkLesson(lesson: Lesson): void {
   checkStatements([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
 }
 
-/** Stop words, which give no hint. */
+/** Common words that are ignored when looking for text that gives away an answer. */
 const stopWords = new Set(
   'election that then them they there their this what when with have does from will were'.split(' '),
 );
@@ -130,8 +130,9 @@ const stemsOf = (texts: readonly string[]): string[] =>
     .map((word) => word.slice(0, 4));
 
 /**
- * Checks that the text around an open question (titles, run name, waiting message, stage headline) has no
- * word that appears only in the answer.
+ * Checks that a question's answer is not given away. The text shown with the question (titles, run name,
+ * waiting message and the animation's headline) must not contain a word that otherwise appears only in the
+ * answer.
  */
 export function checkNoHints(lesson: Lesson): void {
   const seen: string[] = [];

@@ -64,8 +64,8 @@ export class RunQuery {
   }
 
   /**
-   * `before`, `during` and `after` count matches up to the question, between question and answer, and after
-   * the question.
+   * Counts the matching events up to the one at which the lesson step asks its question. `during` counts
+   * those between the question and the answer, and `after` counts all those after the question.
    */
   before(query: string, text?: RegExp): number {
     return this.all(query, text, -1, this.at).length;

@@ -611,7 +611,9 @@ const fsync: StatementChecks[] = [
   },
 ];
 
-/** The first entry that the leader of term 2 appends when its appends are held up. */
+/**
+ * Returns the first entry that the leader of term 2 appends while its append messages are being held back.
+ */
 const oldEntry = (w: RunQuery): { index: number; term: number } => {
   const held = w.next('fault', /"only"/, -1);
   const index = Math.min(
@@ -1424,7 +1426,7 @@ const gossip: StatementChecks[] = [
   },
 ];
 
-/** By lesson id. */
+/** The checks of each lesson's statements, by lesson id. */
 export const statementChecks: Readonly<Record<string, readonly StatementChecks[]>> = {
   agree,
   'one-dies': oneDies,

@@ -4,7 +4,10 @@ import { Atlas, type DamageKind, harmOfDamage } from '../../../sim/world/disk/fa
 
 const voters = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
-/** Returns how many members in a row the atlas allows to have this fault. */
+/**
+ * Tries to inflict this kind of disk damage on each of `count` voters in turn, and returns for how many the
+ * fault atlas allows it.
+ */
 function allowed(count: number, kind: DamageKind): number {
   const atlas = new Atlas(voters(count), 'recoverable');
   return voters(count).filter((member) => atlas.damage(kind, [member])).length;

@@ -19,8 +19,8 @@ function written(): DiskBench {
 }
 
 /**
- * Expects a proportion within five standard deviations, which fails at random in about one of two million
- * tests.
+ * Expects `hits / of` to be within five standard deviations of `share`. A correct implementation fails this
+ * by chance about once in two million tests.
  */
 function expectShare(hits: number, of: number, share: number): void {
   expect(Math.abs(hits / of - share)).toBeLessThan(5 * Math.sqrt((share * (1 - share)) / of));
@@ -40,7 +40,7 @@ it('sync latency is a minimum plus an exponential part', () => {
     bench.completeOne();
   }
   expect(least).toBeGreaterThanOrEqual(0);
-  // The exponential table's mean is accurate to 1 %.
+  // The exponential distribution is sampled from a lookup table, whose mean is accurate to 1 %.
   expect(sum / draws / 5000).toBeCloseTo(1, 1);
   expect(long / draws).toBeCloseTo(Math.exp(-2), 2);
 });
@@ -65,7 +65,8 @@ it.runIf(isThorough)(
     expectShare(found('write error'), draws, 0.03);
     expectShare(found('bit rot'), draws, 0.02);
     expectShare(found('stale read'), draws, 0.07);
-    // Only syncs with data count, and one in eight misdirected sectors lands in the right place anyway.
+    // Exclude syncs that failed with a write error, because they write no data. Also, one in eight
+    // misdirected sectors lands in the right place by chance.
     expectShare(found('misdirected write'), draws - found('write error'), (0.05 * (sectors - 1)) / sectors);
   },
 );
@@ -93,6 +94,7 @@ it('a random crash keeps 1/4, drops 1/4 and tears 1/2 of the time; tearing treat
     both += Number(isKept[0] === true && isKept[1] === true);
   }
   for (const count of kept) expectShare(count, crashes, 0.5);
-  // Two sectors both survive if the file is kept whole, or otherwise independently.
+  // Both sectors survive if the crash keeps the whole file (1/6), or if it treats sectors independently (2/3)
+  // and keeps both (1/4).
   expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
 });

@@ -200,7 +200,8 @@ describe('a stall', () => {
     expect(bench.host.scheduled.length).toBe(1);
     bench.disk.release();
     expect(bench.host.scheduled.slice(1).every(({ atNs }) => atNs === bench.host.now)).toBe(true);
-    // The second sync's original completion arrives before the first has completed, and is ignored.
+    // The next scheduled completion belongs to the second sync. It is ignored, because the first sync has not
+    // completed yet.
     expect(bench.completeOne()).toBe(null);
     expect(bench.completeAll().map(({ token }) => token)).toEqual([3, 4, 5]);
     expect(shape(bench)).toBe('abcdefgh');
