@@ -17,7 +17,7 @@ type Texts = Record<string, string>;
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
 
-/** `root` is the viewer's source directory. */
+/** A Vite plugin that adds standalone.html to the build. `root` is the viewer's source directory. */
 function standalonePage(root: string): Plugin {
   return {
     name: 'detcd-standalone-page',
@@ -29,7 +29,10 @@ function standalonePage(root: string): Plugin {
   };
 }
 
-/** Builds the viewer again as a single file, with all lazy modules and the load worker inlined. */
+/**
+ * Builds the viewer a second time, as a single HTML file. Lazily loaded modules and the web worker that loads
+ * traces are inlined.
+ */
 async function wholePage(root: string): Promise<string> {
   const built = await build({
     root,
@@ -112,7 +115,10 @@ function catalogueModule(language: string): string {
   return `${compiled.replace('export default', 'const compiled =')};\nexport default { ${fields.join(', ')} };`;
 }
 
-/** Moves a script to the end of the body, where the elements it looks for exist. */
+/**
+ * Replaces a script tag with the script's code, placed at the end of the body so that it runs after the
+ * page's elements exist.
+ */
 function inlineScript(html: string, fileName: string, code: string): string {
   const tag = new RegExp(`\\s*<script[^>]*src="\\./${escaped(fileName)}"[^>]*></script>`);
   if (!tag.test(html)) throw new Error(`standalone page: no script tag for ${fileName} in ${page}`);

@@ -77,7 +77,10 @@ export interface ApplierHost {
   readonly node: RawNode;
   readonly state: MemberState;
   readonly proposer: Proposer;
-  /** Set when the v2 store changes, because it may now hold keys with a TTL. */
+  /**
+   * The applier sets this whenever it applies a client's v2 request or a SYNC, because the v2 store may then
+   * hold keys with a TTL.
+   */
   v2MayExpire: boolean;
   readonly observer: MemberObserver | null;
   readonly leaseClock: { onRevoked(lease: LeaseId): void };
@@ -87,7 +90,10 @@ export interface ApplierHost {
   onResult(waiter: V3Waiter, response: ClientResponse): void;
   /** Called after a conf change was applied or rejected. `waiter` is set if this member proposed it. */
   onConfChange(waiter: Waiter | undefined, change: ConfChange, refused: MembershipError | null): void;
-  /** Called after the empty first entry of a term is applied. The leader starts its leader-only work here. */
+  /**
+   * Called when an entry without data is applied, normally the first entry of a term. The leader starts its
+   * leader-only work here.
+   */
   onTermStarted(term: number): void;
 }
 
@@ -108,8 +114,8 @@ export class Applier {
   /** Injected bug: auth changes are saved without the consistent index (etcd issue 11651). */
   private readonly skipsConsistentIndex: boolean;
   /**
-   * The decoded requests of large entries, kept from when `readAhead` validated them on receipt until they
-   * are applied. This avoids decoding them twice.
+   * The decoded requests of large entries, keyed by the entry's data. `readAhead` decodes an entry when it
+   * arrives from a peer, and keeping the result until the entry is applied avoids decoding it twice.
    */
   private readonly known = new WeakMap<Uint8Array, RaftEntry>();
 
@@ -216,7 +222,8 @@ export class Applier {
   }
 
   /**
-   * Checks that a message's entries or snapshot can be decoded. Returns the reason if they cannot, or null.
+   * Checks that a message's entries or snapshot can be decoded and safely applied. Returns a description of
+   * the problem, or null if there is none.
    *
    * Call this on messages from the network before passing them to Raft. An undecodable entry or snapshot
    * would crash every member, and again on every restart. No genuine member, detcd or etcd, sends one.
@@ -319,8 +326,8 @@ export class ApplyError extends AssertionError {
 }
 
 /**
- * Validates a decoded request from a peer. Throws if applying it would fail. `Applier.findDecodeError`
- * catches the error.
+ * Validates a decoded request from a peer. Throws if the request is malformed, too large to store, or
+ * overwrites cluster metadata. `Applier.findDecodeError` catches the error.
  */
 function checkReadable(read: RaftEntry): void {
   if (read.kind === 'v2') {
@@ -337,7 +344,10 @@ function checkReadable(read: RaftEntry): void {
   }
 }
 
-/** Whether the request targets the client key space, which is under /1. A SYNC has no path and is allowed. */
+/**
+ * Whether a v2 request's path is in the clients' key space, which is under /1. Also true for a SYNC request,
+ * which only expires keys and has no path.
+ */
 function targetsClientKeys({ method, path }: V2Request): boolean {
   return (method as string) === 'SYNC' || /^\/1(\/|$)/.test(cleanPath(path));
 }
@@ -370,8 +380,8 @@ function requestName(entry: Entry): string {
 }
 
 /**
- * The error for a log that was truncated below the backend's applied index. Continuing would silently skip
- * this entry.
+ * Returns the error for a Raft log that ends before the backend's applied index. The member would otherwise
+ * mistake the new `entry` for one that it has already applied, and silently skip it.
  */
 function truncatedLogError(entry: Entry, applied: AppliedPosition): WalError {
   const expected = `entries up to ${applied.index}, which the backend has applied`;
@@ -384,7 +394,7 @@ function isAuthChange(entry: Entry): boolean {
   return read.kind === 'v3' && isAuthRequest(read.request);
 }
 
-// --- applying one request
+// --- Applying one v3 request
 
 /** Requests that are rejected while a CORRUPT alarm is active. Alarm and auth requests still work. */
 const keyKinds: ReadonlySet<string> = new Set([
@@ -507,7 +517,7 @@ function applyAlarm(state: MemberState, request: AlarmRequest): ClientResponse {
   return { kind: 'alarm', alarm: { alarms: alarms.deactivate(member, backend) ? [member] : [] } };
 }
 
-// --- properties of a request
+// --- Classifying requests and estimating their size
 
 /** Generous estimate of a key-value pair's storage overhead (etcd: kvOverhead). */
 const pairOverheadBytes = 256;
@@ -521,8 +531,9 @@ export function growthBytes(request: RaftRequest | ClientRequest): number {
 }
 
 /**
- * Whether a NOSPACE alarm blocks the request at apply time. Puts in nested txns are ignored, because etcd 3.4
- * ignores them and all members must agree. The proposing member does check nested txns.
+ * Whether a NOSPACE alarm blocks the request at apply time. Puts in nested txns are not blocked here, because
+ * etcd 3.4 does not block them and all members must agree. The member that receives such a txn rejects it
+ * before proposing it.
  */
 export function isBlockedByNoSpace(request: RaftRequest | ClientRequest): boolean {
   if (request.kind !== 'txn') return growthBytes(request) > 0;
@@ -534,7 +545,10 @@ function putBytes({ key, value }: PutRequest): number {
   return pairOverheadBytes + key.length + (value?.length ?? 0);
 }
 
-/** Size of the txn's larger branch. Nested txns are sized the same way. */
+/**
+ * Estimates the bytes that a txn may add: the total size of the puts in its larger branch, including nested
+ * txns.
+ */
 function txnBytes(txn: TxnRequest): number {
   const known = new Map<TxnRequest, number>();
   const branchBytes = (operations: readonly RequestOp[]): number => {

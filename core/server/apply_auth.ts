@@ -129,8 +129,9 @@ export function checkCommitted(
 }
 
 /**
- * Whether the request's permissions are fully checked when it is applied. If not, the member that proposes it
- * must call `checkAuth` first. `mixedCluster` is true if the cluster may include real etcd members.
+ * Whether `checkCommitted` fully checks the request's permissions when its entry is applied. If this returns
+ * false, the member must call `checkAuth` before proposing the request. `mixedCluster` is true if the cluster
+ * may include real etcd members.
  */
 export function isCheckedWhenCommitted(request: ClientRequest | RaftRequest, mixedCluster = false): boolean {
   if (request.kind === 'txn') return !mixedCluster;
@@ -202,7 +203,10 @@ function checkTxn(
   return null;
 }
 
-/** Checks only the txn's top-level keys. Ignores nested txns, and the `lease` and `prev_kv` of puts. */
+/**
+ * Checks a txn as etcd 3.4 does: only its top-level keys. Ignores nested txns, and the `lease` and `prev_kv`
+ * of puts.
+ */
 function checkTopLevelKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): AuthErrorName | null {
   const outermost = (ops: readonly RequestOp[]): RequestOp[] =>
     ops.flatMap((op): RequestOp[] => {
@@ -214,8 +218,8 @@ function checkTopLevelKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnReque
 }
 
 /**
- * Requires write permission on every key attached to the lease. Revoking a lease deletes those keys.
- * Attaching a key needs the same permission, because the key then shares their lifetime.
+ * Checks that the user may write every key attached to the lease. This permission is needed to revoke the
+ * lease (which deletes those keys), to renew it, and to attach another key to it.
  */
 function checkLeasePuts(
   auth: AuthStore,

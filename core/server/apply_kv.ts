@@ -65,7 +65,7 @@ interface LeaseSet {
 
 const noLeases: LeaseSet = { has: () => false };
 
-// --- ranges
+// --- Executing range requests
 
 function applyRange(store: MvccStore, range: RangeRequest): ClientResponse {
   const error = checkRevision(store, range.revision ?? 0);
@@ -84,7 +84,8 @@ const revisionErrors: { readonly [Error in 'compacted' | 'future']: ErrorRespons
 /** Executes a range. The caller has checked that its revision is readable. */
 function executeRange(view: ReadView, request: RangeRequest): RangeResponse {
   const limit = Math.max(request.limit ?? 0, 0);
-  // Filtering and sorting need all pairs. Otherwise fetch limit + 1 pairs to compute `more`.
+  // Filtering and sorting need all pairs. Otherwise fetch one pair beyond the limit, to set the response's
+  // `more` flag.
   const needsAll = (request.sort_order ?? 'NONE') !== 'NONE' || hasFilter(request);
   const found = view.range(keyRange(request.key, request.range_end), {
     revision: request.revision ?? 0,
@@ -169,7 +170,7 @@ function withoutValue(kv: KeyValue): KeyValue {
   return { ...kv, value: emptyByteString };
 }
 
-// --- puts and deletes
+// --- Executing puts and deletes
 
 /** Returns the error for a standalone put, or null. As in etcd, the lease is checked before the key. */
 function checkPut(view: ReadView, put: PutRequest, leases: LeaseSet): ErrorResponse | null {
@@ -181,7 +182,10 @@ function checkLease(put: PutRequest, leases: LeaseSet): ErrorResponse | null {
   return lease === noLease || leases.has(lease) ? null : errors.leaseNotFound;
 }
 
-/** A put with `ignore_value` or `ignore_lease` requires the key to exist. */
+/**
+ * Returns `keyNotFound` if the put keeps the key's current value or lease (`ignore_value`, `ignore_lease`)
+ * but the key does not exist. Otherwise returns null.
+ */
 function checkKept(put: PutRequest, exists: () => boolean): ErrorResponse | null {
   const keeps = put.ignore_value === true || put.ignore_lease === true;
   return keeps && !exists() ? errors.keyNotFound : null;
@@ -363,8 +367,9 @@ function checkTxnPut(put: PutRequest, leases: LeaseSet, exists: () => boolean): 
 }
 
 /**
- * Returns the error for a range inside a txn, or null. Unlike in a standalone range, only 0 means the current
- * revision. A negative revision below the compact revision counts as compacted.
+ * Returns the error for a range inside a txn, or null. A standalone range treats every revision <= 0 as the
+ * current one, but here only 0 has that meaning. A negative revision below the compact revision counts as
+ * compacted.
  */
 function checkTxnRange(view: ReadView, range: RangeRequest): ErrorResponse | null {
   const revision = range.revision ?? 0;
@@ -411,7 +416,10 @@ function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse |
   return isAwaited && bytesLeft < 0 ? null : whole.txn;
 }
 
-/** Ranges that scan or return fewer bytes than this are not cached. */
+/**
+ * Within a txn, a range's result is cached for reuse only if its scanned and returned bytes together exceed
+ * this size.
+ */
 const reusedBytesMin = 64 * 1024;
 
 type WorkStep = Exclude<TxnStep, { readonly kind: 'begin' | 'end' }>;

@@ -4,9 +4,9 @@
  *     member/wal/      the WAL: entries, snapshot records and the hard state (term, vote, commit)
  *     member/snap/     *.snap: snapshot metadata; *.snap.db: backends from the leader; db: the backend
  *
- * The WAL is replayed from the newest snapshot that it has a record of. The backend must be at least as new
- * as that snapshot. If it is older, the member crashed between receiving a snapshot and installing it, and
- * the received backend replaces it (etcd: bootstrap).
+ * The WAL is replayed from the newest snapshot that is recorded in the WAL. The backend must be at least as
+ * new as that snapshot. An older backend means that the member crashed between receiving a snapshot and
+ * installing it, so the received backend is installed now (etcd: bootstrap).
  */
 import { fromBytes, toText } from '../base/bytes.ts';
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
@@ -138,8 +138,8 @@ function restart(
 ): BootResult {
   const { disk } = ports;
   const { snapshot, broken } = parts.snapshotter.loadNewest(validSnapshots(disk, walDirectory, config.bugs));
-  // Remove leftover files before opening the backend. Opening it may create a temporary file that would look
-  // like a leftover.
+  // Remove files left over from the previous run before opening the backend. Opening the backend may create a
+  // temporary file, which would be mistaken for a leftover.
   parts.snapDbs.removeOrphans(snapshot?.metadata.index ?? 0);
   const { backend, replaced } = recoverBackend(
     disk,
@@ -193,10 +193,11 @@ function walOptions({
 }
 
 /**
- * Returns the commit index to restart with. It is raised to the backend's applied index if the hard state
- * lags behind, since an applied entry must have been committed. Otherwise a leader whose backend is ahead of
- * its commit index could not send a snapshot, and would be stuck if its quorum depends on a follower that
- * needs one.
+ * Returns the commit index to restart with: the hard state's commit index, raised to the backend's applied
+ * index if the log contains that entry. An applied entry must have been committed.
+ *
+ * Without the raise, a leader whose backend is ahead of its commit index could not send a snapshot. It would
+ * be stuck if it needs the snapshot's recipient for a quorum.
  */
 function recoverCommitIndex(
   { commit }: HardState,
@@ -219,8 +220,8 @@ function restore(
 }
 
 /**
- * Throws if the cluster version is newer than this build, which would ignore newer kinds of entries (etcd:
- * mustDetectDowngrade).
+ * Throws if the stored cluster version is newer than this build supports, because this build would ignore
+ * newer kinds of entries (etcd: mustDetectDowngrade).
  */
 function rejectDowngrade(backend: Backend): void {
   const tx = backend.lock();
@@ -332,7 +333,7 @@ function decodeMetadata(bytes: Uint8Array, ids: NodeIdTable): Metadata {
   return { node, cluster };
 }
 
-// --- the backend
+// --- Opening and replacing the backend database
 
 /** The part of a member's configuration that its backend needs. */
 type BackendSettings = Pick<MemberConfig, 'pageBytes' | 'batchOperationsMax' | 'failpoint' | 'bugs'>;
@@ -350,7 +351,8 @@ function openBackend(
 }
 
 /**
- * Loads the consistent index from the backend: the index of the last Raft entry whose effects it contains.
+ * Loads the consistent index from the backend. That is the index of the last Raft entry whose effects the
+ * backend contains.
  */
 export function loadPosition(consistentIndex: ConsistentIndex, backend: Backend): void {
   const view = backend.read();
@@ -382,9 +384,9 @@ function openWithoutPosition(
 }
 
 /**
- * Opens the backend for the snapshot that the member starts from. If the existing backend is older, the
- * member crashed before installing the snapshot, and the received backend replaces it (etcd:
- * recoverSnapshotBackend). Throws SnapError if the received backend is missing.
+ * Opens the backend at restart. If the backend is older than `snapshot`, the member crashed before installing
+ * that snapshot, so the database received with the snapshot replaces the backend (etcd:
+ * recoverSnapshotBackend). Throws SnapError if that database is missing.
  */
 function recoverBackend(
   disk: Disk,
@@ -406,8 +408,8 @@ function recoverBackend(
 }
 
 /**
- * Closes `backend` and replaces it with the one received at `path`. Call `loadPosition` on the result before
- * using it.
+ * Closes `backend`, moves the database file at `path` (received from the leader) into its place, and opens
+ * that file. Call `loadPosition` on the result before using it.
  */
 export function replaceBackend(
   disk: Disk,

@@ -117,8 +117,8 @@ const serviceSites = [
 ] as const;
 
 /**
- * The failpoints at which a test can crash a member, in code order and with etcd's names. Two etcd failpoints
- * are merged if detcd does nothing between them.
+ * The failpoints at which a test can crash a member, with etcd's names. Where detcd does nothing between two
+ * of etcd's failpoints, it has only one of them.
  */
 export type FailpointSite =
   | (typeof loopSites)[number]

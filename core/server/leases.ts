@@ -2,9 +2,10 @@
  * Lease requests and lease expiry. The set of leases is replicated through the log, but only the leader
  * tracks their remaining time.
  *
- * Grants and revokes are log entries. A renewal changes only the leader's memory, so followers forward
- * renewals to the leader. A leader that was paused may have been deposed, and its leases renewed by the new
- * leader. It must confirm its leadership with a quorum before it renews or revokes.
+ * Grants and revokes are log entries. A renewal normally changes only the leader's memory, so followers
+ * forward renewals to the leader. A leader whose process was paused may have been deposed, and a new leader
+ * may have renewed the leases. So after a pause, a leader confirms its leadership with a quorum before it
+ * renews or revokes.
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
@@ -26,7 +27,8 @@ import { type PeerResponse, type PeerCall, Timer } from './ports.ts';
 export class LeaseRequests {
   private readonly context: RequestContext;
   /**
-   * Keep-alive and time-to-live requests to retry, because no leader is known or the lease is being revoked.
+   * Keep-alive and time-to-live requests to retry at the next tick, for example because no leader is known,
+   * forwarding failed, or the lease is being revoked.
    */
   private waiting: Invocation[] = [];
 
@@ -123,9 +125,9 @@ export class LeaseRequests {
   }
 
   /**
-   * Returns the auth error if the client may not read all of these lease keys, otherwise null. The check is
-   * repeated here because the keys may have come from the leader, which does not know the user
-   * (GHSA-3p4g-rcw5-8298).
+   * Returns the auth error if the client lacks read permission for any of a lease's keys, otherwise null. The
+   * keys were already checked against this member's state, but the response may list other keys: it may come
+   * from the leader, which is not told the user (GHSA-3p4g-rcw5-8298).
    */
   private checkKeysReadable({ auth }: Invocation, keys: readonly ByteString[]): ErrorResponse | null {
     for (const key of keys) {
@@ -228,8 +230,8 @@ export class LeaseClock {
     if (!state.lessor.isPrimary) return;
     this.arm();
     const nowNs = ports.clock.nowNs();
-    // A paused leader may have been deposed and the leases renewed elsewhere. Confirm leadership first, and
-    // check again on the next timer.
+    // If this process was paused, a new leader may have renewed the leases meanwhile. Ask a quorum to confirm
+    // leadership, and look for expired leases when the timer next fires.
     if (!context.config.bugs.has('deposed-leader-revokes') && !context.isConfirmedLeader()) {
       context.reads.probe(nowNs);
       return;
@@ -237,7 +239,8 @@ export class LeaseClock {
     const expired = state.lessor.takeExpired(nowNs);
     for (const own of expired) {
       const ID = context.config.bugs.has('revokes-last-of-batch') ? (expired.at(-1) ?? own) : own;
-      // If a lease is reported as expired again, its earlier revoke proposal was lost.
+      // The lessor reports an expired lease again if it stays unrevoked for too long. Assume that an earlier
+      // revoke proposal was lost, and queue a new one.
       this.inFlight.delete(ID);
       this.waiting.add(ID);
     }

@@ -1,7 +1,7 @@
 /**
- * Maintenance RPCs and background work. Every member removes compacted revisions and publishes its
- * attributes. The leader also decides the cluster version, runs the corruption check and replicates the time
- * for v2 TTLs.
+ * Maintenance RPCs and background work. Every member removes compacted revisions and publishes its name and
+ * client URLs. The leader also decides the cluster version, runs the corruption check, and replicates its
+ * wall time so that v2 keys can expire.
  */
 import { errors } from '../api/errors.ts';
 import type { AlarmMember } from '../api/maintenance.ts';
@@ -52,7 +52,10 @@ export class MaintenanceRequests {
     if (invocation !== undefined) this.context.respond(invocation, { kind: 'defragment', defragment: {} });
   }
 
-  /** Completes pending defragment requests, because a snapshot replaced the backend. */
+  /**
+   * Responds with success to all pending defragment requests. Called when a snapshot has replaced the backend
+   * that they were defragmenting.
+   */
   onReplaced(): void {
     for (const invocation of this.defragmenting.values()) {
       this.context.respond(invocation, { kind: 'defragment', defragment: {} });
@@ -161,7 +164,7 @@ export class Compactor {
     readonly revision: number;
     readonly response: ClientResponse;
   }[] = [];
-  /** The store revision sampled once per interval, oldest first. */
+  /** For periodic auto-compaction: the store's revision, sampled every `intervalMs`, oldest first. */
   private samples: number[] = [];
 
   constructor(context: RequestContext) {
@@ -214,7 +217,10 @@ export class Compactor {
     if (this.context.config.autoCompaction.mode !== 'off') this.armAuto();
   }
 
-  /** Interval between samples of the revision. */
+  /**
+   * Interval of the auto-compaction timer. In periodic mode, the store's revision is sampled each time it
+   * fires.
+   */
   private get intervalMs(): number {
     const { autoCompaction } = this.context.config;
     if (autoCompaction.mode !== 'periodic') return autoCompactionIntervalMs;
@@ -249,7 +255,7 @@ export class Compactor {
     // Compare with the last applied compaction, not the last proposed one, so that a dropped proposal is
     // retried (as in etcd).
     if (revision <= 0 || revision <= context.state.store.compactRevision || !isLeader(context)) return;
-    // A CORRUPT alarm would reject every proposal.
+    // While a CORRUPT alarm is active, a compaction would be rejected when it is applied.
     if (context.state.alarms.has('CORRUPT')) return;
     context.proposer.propose(
       { kind: 'compact', compact: { revision } },
@@ -300,7 +306,8 @@ export class CorruptionChecker {
   /** Handles a hash request from the leader. */
   handleHashRequest(revision: number): PeerResponse {
     const { store } = this.context.state;
-    // A lagging member cannot compute the hash yet. Lag is not corruption.
+    // Refuse if this member has not reached the revision yet or has already compacted it. Neither case is
+    // corruption.
     if (checkRevision(store, revision) !== null) return { kind: 'refused' };
     const { hash, compactRevision } = store.hashKv(revision);
     return { kind: 'hash_kv', revision, compactRevision, hash };
@@ -351,7 +358,7 @@ export class VersionMonitor {
     proposer.proposeV2(makeV2Request({ method: put, path, val }), nowNs);
   }
 
-  /** Called when this member becomes leader. */
+  /** Starts the periodic cluster version check. Called when this member has become leader. */
   onLeading(): void {
     this.compare();
   }
@@ -380,9 +387,10 @@ export class VersionMonitor {
   }
 
   /**
-   * Decides the cluster version once the version request to every member has returned or failed. If all
-   * members run this build's minor version, proposes that version. Otherwise proposes `minClusterVersion`,
-   * unless a cluster version is already set.
+   * Proposes a cluster version, once every member has reported its version or failed to respond:
+   *
+   * - If all members run this build's minor version, proposes that version, unless it is already set.
+   * - Otherwise proposes `minClusterVersion`, but only if no cluster version is set yet.
    */
   private decide(): void {
     const { context } = this;
@@ -418,7 +426,7 @@ function isPublished(known: ClusterMember, { name, clientUrls }: MemberConfig): 
   );
 }
 
-// --- time for the v2 store
+// --- Expiring v2 keys
 
 const sync = fromText('SYNC');
 

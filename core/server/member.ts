@@ -1,11 +1,11 @@
 /**
  * One cluster member, as a synchronous state machine. Each input (timer, message, disk completion, request)
- * runs to completion before the next. All output goes through the ports. Work that waits for the disk resumes
- * in `onDisk`.
+ * runs to completion before the next. All output goes through the ports (the clock, disk, network and log
+ * interfaces). Work that waits for the disk resumes in `onDisk`.
  *
- * A member must never respond, vote or acknowledge before the state behind that message is durable. As in
- * etcd, a disk error stops the member permanently, because the disk's contents are unknown after a failed
- * fsync.
+ * A member must never send a response, vote or acknowledgement before the state that it reports is durable.
+ * As in etcd, a disk error stops the member permanently, because the disk's contents are unknown after a
+ * failed fsync.
  */
 import { errors } from '../api/errors.ts';
 import type { ClientRequest } from '../api/rpcs.ts';
@@ -52,7 +52,8 @@ export type MemberSecurity = Partial<AuthOptions>;
 
 export class Member implements PortHandler<EtcdTraffic> {
   /**
-   * True once a disk error or removal from the cluster has stopped this member. Do not call it after that.
+   * True once the member has stopped permanently because of a disk error, corrupt data or its removal from
+   * the cluster. Pass it no more inputs after that.
    */
   failed = false;
 
@@ -161,8 +162,9 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   /**
-   * Whether a joining member has learned the cluster's state. etcd's gRPC server accepts no connections
-   * before that (embed: ReadyNotify), so clients use other members.
+   * Whether this member has joined the cluster. An initial member has joined once it has booted. A member
+   * added later must first receive the cluster version or its own member record from the leader. etcd's gRPC
+   * server accepts no connections before that (embed: ReadyNotify), so clients use other members.
    */
   get hasJoined(): boolean {
     const membership = this.running?.state.membership;
@@ -238,7 +240,9 @@ export class Member implements PortHandler<EtcdTraffic> {
     return this.running?.state ?? null;
   }
 
-  /** Digest of the applied state. It is equal on members that applied the same entries. */
+  /**
+   * Digest of the key-value store, or 0 before boot. It is equal on members that applied the same entries.
+   */
   get stateDigest(): number {
     return this.running?.state.store.digest ?? 0;
   }
@@ -251,8 +255,8 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   /**
-   * Term of the log entry at `index`; -1 if the log does not hold it, -2 if it was applied and compacted
-   * away.
+   * Returns the term of the log entry at `index`. Returns -2 if the entry was compacted away, and -1 if it is
+   * beyond the end of the log or the member has not booted.
    */
   termAt(index: number): number {
     if (this.running === null) return -1;
@@ -261,7 +265,7 @@ export class Member implements PortHandler<EtcdTraffic> {
     return term === compactedError ? -2 : -1;
   }
 
-  // --- inputs
+  // --- Inputs: timers, messages, disk completions and requests
 
   /**
    * Begins a graceful stop, like etcd's on SIGTERM. From now on only `onDisk` is handled. Once `stopped` is
@@ -334,8 +338,8 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   /**
-   * Completes `receiveSnapshot` after the last chunk. `report` is called once with the result, unless the
-   * member stops first.
+   * Completes `receiveSnapshot` after the last chunk. `report` is called with the reason if the database is
+   * invalid, and otherwise with null. It is never called if the member stops first.
    */
   onSnapshotReceived(message: SnapMessage, receipt: DbTransfer, report: SnapshotReport): void {
     const running = this.accepting;

@@ -199,9 +199,12 @@ function checkRemoval(context: RequestContext, id: NodeId): ErrorResponse | null
   return countConnected(context, voters) - 1 < quorumOf(left.length) ? errors.unhealthy : null;
 }
 
-// --- responses
+// --- Responses to membership requests
 
-/** The response to a conf change that was applied. As in etcd, the header has no revision. */
+/**
+ * Builds the client's response after its membership change was applied. As in etcd, the header has no
+ * revision.
+ */
 export function membersChanged(
   context: RequestContext,
   { request }: Invocation,

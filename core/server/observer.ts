@@ -24,8 +24,8 @@ export interface MemberObserver {
   /** A snapshot from the leader replaced the state. `revision` and `digest` describe the new store. */
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void;
   /**
-   * Reports the membership as of `index`. `isChange` is true if that entry is a membership change, and false
-   * if a snapshot was installed.
+   * Reports the membership as of `index`. `isChange` is true after a conf change entry (even a rejected one),
+   * and false after a snapshot was installed.
    */
   onMembers?(members: readonly ClusterMember[], index: number, isChange: boolean): void;
   /** The member has finished booting. */
@@ -53,8 +53,8 @@ export interface RecoveryFacts {
 }
 
 /**
- * A member's queue depths and applied positions, for invariant checkers. They are read after every event, so
- * one object is reused.
+ * A member's queue depths and applied positions, for invariant checkers. Checkers read these after every
+ * event, so `Member.measure` overwrites one object instead of allocating.
  */
 export interface Gauges {
   /** Peak number of unacknowledged appends to any one follower. */
@@ -62,14 +62,14 @@ export interface Gauges {
   /** Number of entries that are committed but not applied. */
   unappliedEntries: number;
   /**
-   * The most responses queued on any one watch stream: event responses here, and control responses in
-   * `watchControls`.
+   * The longest queue of event responses on any one watch stream. `watchControls` is the same measure for
+   * control responses, such as the confirmation of a new watcher.
    */
   queuedWatchResponses: number;
   watchControls: number;
   /**
-   * How far past its deadline the oldest pending proposal or read was at the last tick; <= 0 if none is
-   * overdue.
+   * Time by which the oldest unsent proposal or pending read had exceeded its deadline at the last tick. Zero
+   * or negative if none is overdue.
    */
   overdueNs: number;
   appliedIndex: number;

@@ -105,9 +105,9 @@ export function takeExpired(invocations: Invocation[], nowNs: number): readonly 
   return expired;
 }
 
-// --- mixed clusters
+// --- Detecting real etcd members in the cluster
 
-/** The implementation that each other member runs. */
+/** Returns, for each other member, whether it runs detcd or real etcd, or `unknown`. */
 export function otherPrograms({ state, config, ports }: RequestContext): readonly MemberProgram[] {
   const others = state.membership.list().filter(({ id }) => id !== config.id);
   return others.map(({ id }) => ports.network.programOf?.(id) ?? 'detcd');
@@ -129,14 +129,18 @@ export type V3Waiter =
   /** A lease renewal that waits for its lease checkpoint entry to be applied. */
   | { readonly kind: 'renewal'; readonly invocation: Invocation; readonly pending: PendingRenewal }
   /**
-   * An Authenticate request that waits for its token to be applied. It is retried if the auth revision is no
-   * longer `revision`, at which the password was checked.
+   * An Authenticate request that waits for the entry that registers its token. `revision` is the auth
+   * revision at which the password was checked. If the auth revision has changed by then, the request starts
+   * over.
    */
   | { readonly kind: 'authenticate'; readonly invocation: Invocation; readonly revision: number };
 
 const noWaiters: readonly Waiter[] = [];
 
-/** Proposes a client's request. Responds with an error if the apply backlog or the request is too large. */
+/**
+ * Proposes a client's request. Responds with an error instead if too many committed entries are still
+ * unapplied, or if the request is too large.
+ */
 export function propose(
   context: RequestContext,
   request: Parameters<Proposer['propose']>[0],
@@ -245,8 +249,8 @@ export class Proposer {
   }
 
   /**
-   * Removes and returns the request that is waiting for the proposal with this id. Returns undefined if
-   * another member made the proposal or the request timed out.
+   * Removes and returns the request that is waiting for the proposal with this id. Returns undefined if there
+   * is none, for example because another member made the proposal or the request timed out.
    */
   take(id: number): Waiter | undefined {
     const waiter = this.waiters.get(id);
@@ -282,12 +286,15 @@ export class Proposer {
 const idSpan = 2 ** 44;
 /** The number of member prefixes. A 53-bit id has 9 bits left after its 44-bit timestamp. */
 const prefixes = 512;
-/** Members whose ids are below this value all get different first choices of prefix from `prefixesOf`. */
+/**
+ * The number of distinct first-choice prefixes in `prefixesOf`. Members with ids below this value never share
+ * a first choice.
+ */
 const smallIds = 64;
 
 /**
- * Returns the proposal id prefixes that a member may use, in order of preference. The first is derived from
- * the low 6 bits of the member id, and each later one from the next 9 bits.
+ * Returns the proposal id prefixes that a member may use, in order of preference. The first comes from the
+ * low 6 bits of the member id. Each further group of 9 bits in the id gives one more prefix.
  */
 function prefixesOf(member: NodeId): readonly number[] {
   const pieces = [(member % smallIds) * (prefixes / smallIds)];
@@ -298,9 +305,9 @@ function prefixesOf(member: NodeId): readonly number[] {
 }
 
 /**
- * Chooses the prefix of this member's proposal ids: its first candidate that is not also a candidate of a
- * member in `others`. Two members therefore choose different prefixes as long as at least one knows of the
- * other. etcd uses 16 bits of the member id and accepts the risk of a collision.
+ * Chooses the prefix of this member's proposal ids: the first of its candidates (`prefixesOf`) that no member
+ * in `others` could choose. If all are shared, it falls back to the first candidate and accepts the risk of a
+ * collision. etcd always accepts that risk: it uses 16 bits of the member id.
  */
 export function proposalPrefix(member: NodeId, others: readonly NodeId[]): number {
   const taken = new Set(others.flatMap((other) => (other === member ? [] : prefixesOf(other))));
@@ -360,7 +367,10 @@ export class ReadQueue {
   private round: ReadRound | null = null;
   private waiting: Invocation[] = [];
   private rounds = 0;
-  /** When the latest ReadIndex request that a quorum confirmed was started. */
+  /**
+   * The start time of the most recent ReadIndex request that a quorum confirmed. A leader uses it to tell
+   * whether its leadership was confirmed after a process pause.
+   */
   confirmedNs = -Infinity;
 
   constructor(node: RawNode) {
@@ -412,7 +422,10 @@ export class ReadQueue {
     this.confirmedNs = this.round.begunNs;
   }
 
-  /** Whether there are reads that may be served now. */
+  /**
+   * Whether the current ReadIndex request has been confirmed and its index applied, so that its reads may be
+   * served.
+   */
   isReady(appliedIndex: number): boolean {
     const { round } = this;
     return round !== null && round.index >= 0 && round.index <= appliedIndex;
@@ -454,8 +467,8 @@ export class ReadQueue {
   }
 
   /**
-   * Abandons the ReadIndex request in flight, which may never get a response after a leader change. Returns
-   * the reads that were waiting for it.
+   * Abandons a ReadIndex request that has no response yet, because after a leader change it may never get
+   * one. Returns the reads that were waiting for it.
    */
   onLeaderChanged(nowNs: number): readonly Invocation[] {
     const { round } = this;
@@ -563,9 +576,11 @@ export class PeerLinks {
   }
 
   /**
-   * Returns the peers that are due for a probe. Probes are needed because followers do not otherwise exchange
-   * messages. This runs on every tick. Receiving a message only postpones a probe, so the scan is skipped
-   * until the earliest due time found by the previous scan.
+   * Returns the peers that have been silent long enough to need a connectivity probe, and records them as
+   * probed. Probes are needed because followers do not otherwise exchange messages.
+   *
+   * This runs on every tick, so it skips the scan until the earliest due time that the previous scan found.
+   * That is safe because a received message can only postpone a probe.
    */
   due(peers: readonly { readonly id: NodeId }[], own: NodeId, nowNs: number): readonly NodeId[] {
     if (peers === this.lastPeers && nowNs < this.quietUntilNs) return noPeers;

@@ -104,15 +104,15 @@ export function ownerOf(token: Token): number {
 }
 
 /**
- * Fixed tokens for the internal syncs of the WAL and of the snapshot file `Publisher`. Neither needs to tell
- * its syncs apart: the WAL waits for all of them, and the publisher runs one at a time.
+ * Fixed tokens for the internal syncs of the WAL and of `Publisher`, which writes snapshot files atomically.
+ * One token each is enough: the WAL waits for all of its syncs, and the publisher runs one sync at a time.
  */
 export const walStepToken: Token = Owner.wal;
 export const publisherStepToken: Token = Owner.publisher;
 /** Token for syncs whose completion is ignored. */
 export const ignoredToken: Token = Owner.none;
 
-/** Issues unique tokens. */
+/** Issues unique tokens for disk syncs. Each token encodes the component that receives the completion. */
 export class Tokens {
   private issued = 0;
 
@@ -122,7 +122,9 @@ export class Tokens {
   }
 }
 
-/** Timer tokens. */
+/**
+ * The tokens that identify a member's timers. `Member.onTimer` receives the token of the timer that fired.
+ */
 export const Timer = {
   tick: 0,
   commit: 1,

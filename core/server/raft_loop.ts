@@ -65,7 +65,10 @@ export class RaftLoop {
   private recoveryToken: Token = noToken;
   /** Whether this node was the leader when it started the current Ready. */
   private wasLeader = false;
-  /** Committed entries whose application is deferred. Empty unless a bug is injected. */
+  /**
+   * Committed entries that `applyLate` has held back. Always empty unless the bug `ack-before-conf-change` is
+   * injected.
+   */
   private readonly late: Entry[] = [];
 
   constructor(parts: RaftLoopParts) {
@@ -73,8 +76,8 @@ export class RaftLoop {
   }
 
   /**
-   * Starts the loop. Call it once, before any other method. A recovered WAL may exist only in the page cache,
-   * so it is synced before the first Ready.
+   * Starts the loop. Call it once, before any other method. If the member `recovered` from an existing WAL,
+   * that WAL is synced before the first Ready, because its contents may exist only in the page cache.
    */
   start(recovered: boolean): void {
     if (recovered) {
@@ -121,8 +124,8 @@ export class RaftLoop {
   }
 
   /**
-   * Applies part of a Ready's committed entries. It is called twice per Ready: first for the entries that are
-   * already on disk, and after the WAL sync for the rest.
+   * Applies part of a Ready's committed entries. For a Ready without a snapshot it is called twice: first for
+   * the entries that are already on disk, and after the WAL sync for the rest.
    *
    * The first call precedes all sends of this Ready. Raft requires a member to apply every committed conf
    * change before it acknowledges entries (etcd: raftNode.start waits for them). Entries that are both new
@@ -147,7 +150,10 @@ export class RaftLoop {
     if (chosen.length > 0) host.applier.apply(chosen);
   }
 
-  /** Injected bug: a follower acknowledges first, and applies the conf change only with the next entries. */
+  /**
+   * Injected bug: a follower acknowledges entries before applying a committed conf change. It applies the
+   * change only when the next committed entries arrive.
+   */
   private applyLate({ committedEntries, messagesAfterAppend }: Ready): void {
     const { host, node } = this.parts;
     const acknowledges = node.role !== 'leader' && messagesAfterAppend.length > 0;
@@ -251,8 +257,8 @@ export class RaftLoop {
 
   private send(messages: readonly Message[]): void {
     const { host } = this.parts;
-    // The last MsgAppResp supersedes the earlier ones (etcd: processMessages). Plain loops, because this is a
-    // hot path.
+    // Send only the last MsgAppResp, because it supersedes the earlier ones (etcd: processMessages). This is
+    // a hot path, so it uses plain loops.
     let lastResponse = messages.length - 1;
     while (lastResponse >= 0 && messages[lastResponse]?.type !== MessageType.appResp) lastResponse--;
     for (let i = 0; i < messages.length; i++) {

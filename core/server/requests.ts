@@ -138,9 +138,13 @@ export class ClientRequests {
   }
 
   /**
-   * Dispatches a request, first checking its permissions if `checkCommitted` would not fully check them at
-   * apply time. A denial may be stale, because this member may not have applied a recent permission grant
-   * yet. So a denied request waits for a read index and is then checked again.
+   * Dispatches a request whose user is known.
+   *
+   * Most requests have their permissions checked later, when they are applied or served. The others, such as
+   * membership changes and lease grants, are checked here.
+   *
+   * If this check denies a request, the client gets no error yet, because this member may not have applied a
+   * recent permission grant. The request waits like a linearizable read, and `serve` then checks it again.
    */
   private route(invocation: Invocation): void {
     const { state, reads, ports } = this.context;
@@ -231,9 +235,9 @@ export class ClientRequests {
    * Returns the password to put into the Raft entry next to its hash. etcd 3.4 members ignore the hash and
    * would store an empty password if the field were missing. The result depends on the peers:
    *
-   * - One is known to be etcd: the plaintext password.
-   * - All are known to be detcd: an empty string.
-   * - Otherwise: a random password, which neither leaks the real one nor leaves it empty.
+   * - If any peer is known to run etcd: the plaintext password.
+   * - If all peers are known to run detcd: an empty string.
+   * - Otherwise: a random password. It does not leak the real one, and an etcd peer stores no empty password.
    */
   private passwordFor34(password: ByteString): ByteString {
     const programs = otherPrograms(this.context);
@@ -249,8 +253,9 @@ export class ClientRequests {
   }
 
   /**
-   * Rejects a write that would exceed the quota and raises the NOSPACE alarm (etcd: quotaKVServer). Returns
-   * whether it rejected the request.
+   * Rejects a write that would exceed the quota, and raises the NOSPACE alarm (etcd: quotaKVServer). While
+   * that alarm is active, also rejects txns whose only puts are nested, which the check at apply time misses.
+   * Returns whether it rejected the request.
    */
   private refusedForSpace(invocation: Invocation): boolean {
     const { config, state } = this.context;
@@ -274,7 +279,10 @@ export class ClientRequests {
 
   // --- resuming pending requests
 
-  /** Serves a request whose read index has been applied, or that needs none. */
+  /**
+   * Continues a request whose read index has been applied, or a serializable read. Reads are executed here.
+   * Other requests have their password or permissions checked and are then dispatched.
+   */
   serve(invocation: Invocation): void {
     const { context } = this;
     const { request } = invocation;
@@ -309,8 +317,8 @@ export class ClientRequests {
   }
 
   /**
-   * Serves the reads whose index is now applied, and retries requests that wait for their auth token. Returns
-   * whether there were any.
+   * Serves the reads whose read index is now applied, and retries the requests in `awaitingToken`. Returns
+   * whether it did either.
    */
   onProgress(): boolean {
     const { reads, applier, ports } = this.context;
@@ -326,8 +334,8 @@ export class ClientRequests {
   onLeaderChanged(): void {
     const { context } = this;
     for (const invocation of context.reads.onLeaderChanged(context.ports.clock.nowNs())) {
-      // Retry a lease request on the new leader. Fail it instead if it was waiting only to recheck a
-      // permission denial (see `route`).
+      // Retry a permitted lease keep-alive or time-to-live request on the new leader. Every other request
+      // that was waiting for a read index fails.
       if (isLeaseTtlRequest(invocation.request) && this.denialOf(invocation) === null)
         this.leases.retry(invocation);
       else context.respond(invocation, errors.leaderChanged);
@@ -365,7 +373,10 @@ export class ClientRequests {
     this.awaitingToken = [];
   }
 
-  /** Passes queued proposals to Raft. A dropped proposal is in no log, so the client can safely retry. */
+  /**
+   * Passes queued proposals to Raft. If Raft drops a proposal, the client gets `proposalDropped`. It can
+   * safely retry, because the proposal is in no log.
+   */
   flush(): void {
     const { proposer, node, ports } = this.context;
     if (!proposer.isReady(node)) return;
@@ -427,8 +438,9 @@ function checkPassword(context: RequestContext, invocation: Invocation): void {
 }
 
 /**
- * Last step of Authenticate, after the token was applied. If the auth revision changed meanwhile, the
- * password may have changed too, so start over (etcd: Authenticate).
+ * Last step of Authenticate, after the entry with the token was applied. If the auth revision has changed
+ * since the password check, the password may have changed too, so the request starts over (etcd:
+ * Authenticate).
  */
 function finishAuthenticate(
   context: RequestContext,
@@ -475,7 +487,10 @@ export class PeerRequests {
     return { id, request, auth: null, startedNs, deadlineNs, forPeer: true };
   }
 
-  /** Proposes the promotion. Responds when this member applies it. */
+  /**
+   * Handles a learner promotion that a follower forwarded. Responds with an error at once, or proposes the
+   * conf change and responds when this member applies it.
+   */
   private promote(invocation: Invocation, member: NodeId): void {
     const { context } = this;
     const change = isLeader(context) ? promotion(context, member) : errors.notLeader;

@@ -63,16 +63,16 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   readonly state: MemberState;
   readonly loop: RaftLoop;
   readonly applier: Applier;
-  /** Requests that wait for Raft or for other members. */
+  /** Together with `reads` and `peers`, holds the requests that wait for Raft or for other members. */
   readonly proposer: Proposer;
   readonly reads: ReadQueue;
   readonly peers: PeerCalls;
   readonly links = new PeerLinks(linkSilenceMs * nsPerMs);
-  /** Handlers for incoming requests. */
+  /** Together with `peerRequests` and `watches`, handles incoming requests. */
   readonly requests: ClientRequests;
   readonly peerRequests: PeerRequests;
   readonly watches: Watches;
-  /** Background maintenance. */
+  /** This field and the next four run background maintenance. */
   readonly leaseClock: LeaseClock;
   readonly versions: VersionMonitor;
   readonly corruption: CorruptionChecker;
@@ -176,7 +176,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
       if (this.watches.clients.size > 0) this.watches.flush();
       if (this.state.store.compacting) this.compactor.arm();
       if (this.v2MayExpire && isLeader(this)) this.armV2Clock();
-      // Only served requests and queued proposals can give Raft more work.
+      // Loop again only if Raft may have more work: a request was just served, or a proposal is queued.
       if (!served && !this.proposer.isReady(this.node)) break;
     }
     this.armCommit();
@@ -187,7 +187,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     if (this.v2MayExpire) this.v2Clock.arm();
   }
 
-  // --- responses
+  // --- Sending responses
 
   respond({ id, forPeer, forV2, request }: ResponseTarget, response: ClientResponse): void {
     const { network } = this.ports;
@@ -204,7 +204,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     return withMember(response, { cluster_id: config.clusterId, member_id, raft_term: node.term });
   }
 
-  // --- the disk
+  // --- Disk completions, backend commits and graceful stop
 
   /** Dispatches the completion of a successful sync. */
   onDisk(token: Token): void {
@@ -262,7 +262,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     return this.ending?.done === true;
   }
 
-  // --- time
+  // --- Timers and ticks
 
   onTimer(token: Token): void {
     if (token === Timer.commit) {
@@ -296,8 +296,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   /**
-   * Whether this member is the leader and a quorum has confirmed that since its last process pause. A pause
-   * is detected as a late tick. Ticks that arrive on time again do not count as confirmation.
+   * Whether this member is the leader and a quorum has confirmed that since its last process pause. A tick
+   * that fires late is taken as a pause. After a pause, only a successful ReadIndex request or a new election
+   * counts as confirmation.
    */
   isConfirmedLeader(): boolean {
     return (
@@ -353,9 +354,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   /**
-   * Whether to pass a Raft message on to Raft. Rejects messages from removed members, and messages addressed
-   * to another member that may have used this address before (etcd issue 17081). Records contact with the
-   * sender of an accepted message.
+   * Whether to pass a received message on to Raft. Rejects messages from removed members. Also rejects
+   * messages addressed to another member id, such as a former member at the same address (etcd issue 17081).
+   * Records contact with the sender of an accepted message.
    */
   acceptMessage({ from, to }: Message): boolean {
     const isForThis = to === this.node.id || this.config.bugs.has('message-to-another-member');
@@ -401,11 +402,14 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
 
   // --- sending and receiving snapshots
 
-  /** Sends the current applied state, which is at least as new as the snapshot that Raft requested. */
+  /**
+   * Sends the current applied state, which is at least as new as the snapshot that Raft requested. If it
+   * cannot be sent now, reports a failure to Raft, which tries again later.
+   */
   sendSnapshot({ to, from, term }: SnapMessage): void {
     const { appliedIndex: index, appliedTerm, confState } = this.applier;
-    // After a restart the backend may be ahead of the applied index. The snapshot metadata would then not
-    // match the database.
+    // While the log is replayed after a restart, the backend may be ahead of the applied index. Send nothing
+    // then, because the snapshot metadata would not match the database.
     const isAhead = this.state.consistentIndex.position.index > index;
     if (isAhead || this.outbox.sending >= this.config.snapshotsInFlightMax) {
       this.node.reportSnapshot(to, 'failure');
@@ -442,7 +446,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
     const before = this.node.raft.raftLog.unstable.snapshot;
     this.node.step(message);
     report(null);
-    // Raft ignored this snapshot, so its database will never be opened.
+    // If Raft ignored this snapshot, its database will never be opened, so allow the file to be deleted.
     if (this.node.raft.raftLog.unstable.snapshot === before)
       this.snapDbs.unpin(message.snapshot.metadata.index);
   }
@@ -493,7 +497,7 @@ interface CleanStopParts {
   readonly tokens: Tokens;
 }
 
-/** The step that the stop is waiting for. */
+/** The step that a graceful stop is waiting for. */
 type Stage = 'snapshot' | 'log' | 'backend' | 'done';
 
 /**

@@ -74,7 +74,7 @@ export class SnapshotMaker {
   begin(state: AppliedState, backend: Backend): void {
     const { storage, tokens } = this.parts;
     const snapshot = storage.createSnapshot(state.index, state.confState, state.data());
-    // A newer snapshot was just received from the leader.
+    // Raft's storage refuses if it already has a newer snapshot, received from the leader.
     if (snapshot instanceof RaftError) return;
     this.lastIndex = state.index;
     this.making = snapshot;
@@ -92,7 +92,10 @@ export class SnapshotMaker {
     this.token = -1;
   }
 
-  /** Runs the next step after a sync. `compactable` is false while a snapshot is being sent to a follower. */
+  /**
+   * Runs the next step of the snapshot in progress after a sync. `compactable` says whether the last step may
+   * compact the in-memory log. It is false during and shortly after a snapshot transfer to a follower.
+   */
   onSynced(token: Token, compactable: boolean): void {
     const { making, parts } = this;
     if (token !== this.token || making === null) return;
@@ -107,8 +110,9 @@ export class SnapshotMaker {
       parts.config.failpoint('raftAfterSaveSnap');
       parts.config.failpoint('raftBeforeWALSaveSnapshot');
       parts.wal.saveSnapshot({ index, term });
-      // Also save the commit index, because recovery ignores snapshots beyond the commit index in the WAL.
-      // That index may lag: Raft never saves a commit index that was recovered from the backend (boot.ts).
+      // Also save `index` as committed, because recovery ignores a snapshot beyond the WAL's commit index.
+      // The WAL's commit index may lag, because Raft never saves a commit index that was recovered from the
+      // backend (`recoverCommitIndex` in boot.ts).
       parts.wal.saveCommit(index);
       parts.config.failpoint('walBeforeSync');
       parts.wal.sync(this.token);

@@ -2,7 +2,7 @@
  * A member's replicated state: keys, leases, users, alarms, the v2 store and the membership. Only committed
  * entries and installed snapshots change it.
  *
- * The membership consists of names, URLs, learner flags and removed ids. It also depends only on the log, so
+ * The membership consists of names, URLs, learner flags and removed ids. Because it depends only on the log,
  * all members validate a conf change the same way. It is persisted twice: in the v2 tree, which goes into
  * snapshots, and in backend buckets, which etcd's tools read.
  */
@@ -185,7 +185,8 @@ export class Alarms {
   /** Raises the alarm unless it is already active. */
   activate(member: AlarmMember, backend: Backend): void {
     const key = keyOf(member);
-    // Member 0 with type NONE encodes to an empty key, which is invalid and crashes every etcd 3.4 member.
+    // Ignore an alarm of type NONE for member 0. It encodes to an empty key, which the backend does not
+    // allow. etcd 3.4 members crash on it.
     if (key === emptyByteString || this.raised.has(key)) return;
     this.raised.set(key, member);
     backend.lockForApply().put(Buckets.alarm, key, emptyBytes);
@@ -227,7 +228,7 @@ function readKey(bytes: Uint8Array): AlarmMember {
 /** The replicated record of a member. */
 export interface ClusterMember {
   readonly id: NodeId;
-  /** Empty until the member has started and published its name. */
+  /** Empty for a member that was added at runtime, until it has started and published its name. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];

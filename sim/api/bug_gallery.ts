@@ -140,7 +140,7 @@ ${bug.cause}
 
 ${script.schedule.map((step, index) => `${index + 1}. ${step}`).join('\n')}
 
-\`npx detcd bugs run ${bug.id}\`: ${name}, seed ${script.seed}: ${members === 1 ? 'one member' : `${members} members`}, ${durationText(durationMs)}`;
+Reproduce it with \`npx detcd bugs run ${bug.id}\`. This runs the scenario \`${name}\` with seed ${script.seed} on ${members === 1 ? 'one member' : `${members} members`}, for ${durationText(durationMs)} of virtual time.`;
 }
 
 function notInjectableSection(): string {

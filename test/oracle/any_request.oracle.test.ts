@@ -224,7 +224,7 @@ describe.skipIf(!hasEtcd)('a watch stream', () => {
   });
 });
 
-// --- one cluster
+// --- Checking that a cluster's members agree
 
 /** Sends requests to a cluster's members and checks that their states agree. */
 class AgreementChecker {

@@ -11,7 +11,7 @@ import { alpha } from './theme.ts';
 
 /**
  * Draws each fsync: a thin line from the first write that it covers, a thick line while it runs, and a dot
- * when it completes.
+ * when it completes. An fsync that failed or never completed ends in a cross.
  */
 export function drawDisk(frame: Frame): void {
   if (frame.nsPerPixel > diskBelowNsPerPixel) return;

@@ -21,7 +21,7 @@ interface PlacedFlag {
 }
 
 const marks = { fault: '\u00d7 ', violation: '! ', repair: '', goal: '\u2713 ', note: '' } as const;
-// Placement priority: labels with a lower rank get space first.
+// Placement priority: flags with a lower rank get space for their labels first.
 const rank = { violation: 0, fault: 1, goal: 2, note: 3, repair: 4 } as const;
 
 /** Draws the flags for faults, goals, notes and violations. */
@@ -106,7 +106,7 @@ function lengthen(frame: Frame, one: PlacedFlag, placed: readonly PlacedFlag[]):
     room,
     measure,
   );
-  // Keep the short label if the truncated long one is barely longer.
+  // Keep the short label if the long one, after truncation, would show little or no additional text.
   const cut = longer.endsWith('\u2026') && longer.length < one.text.length + 10;
   if (cut || longer.length <= one.text.length) return;
   one.text = longer;

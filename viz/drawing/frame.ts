@@ -9,7 +9,9 @@ import type { Pen } from './pen.ts';
 import type { Rows } from './rows.ts';
 import { alpha, type Palette } from './theme.ts';
 
-/** The input of every layer. Coordinates are CSS pixels, and the context is already scaled and scrolled. */
+/**
+ * The input of every drawing layer. Coordinates are CSS pixels, and `context` is already scaled and scrolled.
+ */
 export interface Frame {
   readonly context: Pen;
   readonly model: RunModel;
@@ -31,13 +33,16 @@ export interface Frame {
   /** Selected event, -1 for none. */
   readonly selected: number;
   /**
-   * The id of the hovered or selected client operation, or -1. All operations on the same key are then
+   * The id of the hovered or selected client operation, or -1. Operations on the same key as this one are
    * labelled with their position in the linearization order.
    */
   readonly operation: number;
-  /** The selected operation's path through the cluster, or null. */
+  /** The messages and events by which the cluster served the selected client operation, or null. */
   readonly path: OperationPath | null;
-  /** Events outside this causal cone are dimmed. Null dims nothing. */
+  /**
+   * The causal cone to highlight: the events that could have affected the selected event or been affected by
+   * it. All other events are dimmed. If null, nothing is dimmed.
+   */
   readonly cone: ShownCone | null;
 }
 
@@ -51,7 +56,10 @@ export function xOf(frame: Frame, atNs: number): number {
   return (atNs - frame.window.startNs) / frame.nsPerPixel;
 }
 
-/** Converts a time range to an x and a width, clipped to the viewport. Returns null if it is off screen. */
+/**
+ * Converts a time range to an x and a width, clipped to the viewport plus a 40-pixel margin. Returns null if
+ * the range is off screen.
+ */
 export function stretch(
   frame: Frame,
   startNs: number,
@@ -69,13 +77,16 @@ export interface TimeWindow {
   readonly endNs: number;
 }
 
-/** Runs with at least this many events are first rendered incrementally, to keep the viewer responsive. */
+/**
+ * For a run with at least this many events, the first frame is drawn incrementally, to keep the viewer
+ * responsive.
+ */
 export const manyEvents = 200_000;
 
 /** The shortest time window that the user can zoom to. */
 export const windowNsMin = 20_000;
 
-/** Moves and shortens a window so that it lies within the run. */
+/** Moves and resizes a window so that it lies within the run and respects the zoom limit `windowNsMin`. */
 export function clampWindow(window: TimeWindow, durationNs: number): TimeWindow {
   const lengthMin = Math.min(windowNsMin, durationNs);
   const length = Math.min(durationNs, Math.max(lengthMin, window.endNs - window.startNs));
@@ -125,7 +136,10 @@ export function detailFor(messagesInView: number): Detail {
   return messagesInView > arrowsAbove ? 'arrows' : 'labels';
 }
 
-/** Disk activity is drawn only below this scale, where a pixel is much shorter than an fsync. */
+/**
+ * Disk activity is drawn only when a pixel covers at most this many nanoseconds. Zoomed out further, an fsync
+ * would be too narrow to see.
+ */
 export const diskBelowNsPerPixel = 400_000;
 
 const veil = 0.74;

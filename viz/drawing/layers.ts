@@ -96,8 +96,8 @@ function drawBackground(frame: Frame): void {
 }
 
 /**
- * For each category of rare event, the type of lane on which it is marked. If `single` is false, the mark is
- * omitted when messages are drawn as individual arrows, because an arrow already shows the event.
+ * For each category of rare event, the type of lane on which it is marked. `single` says whether the mark is
+ * also drawn when messages appear as individual arrows. It is false where an arrow already shows the event.
  */
 const marksOf: Readonly<
   Partial<Record<RareSort, { readonly lane: 'member' | 'client'; readonly single: boolean }>>

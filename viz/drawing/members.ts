@@ -18,7 +18,7 @@ export function drawBands(frame: Frame): void {
     for (let i = first; i < life.roles.length; i++) {
       const span = life.roles[i] as RoleSpan;
       if (span.startNs > frame.window.endNs) break;
-      // Skip a span that ends in a pixel that is already drawn, unless the member is leader.
+      // Skip a role span that ends in the same pixel as the previous span. Leader spans are always drawn.
       const pixel = Math.floor(xOf(frame, span.endNs));
       if (pixel === lastPixel && span.role !== Role.leader) continue;
       lastPixel = pixel;

@@ -51,7 +51,10 @@ export function arrowLine(frame: Frame, row: number): ArrowLine | null {
   return { x0, y0, x1: (x0 + x1) / 2 + (x1 - x0) / 8, y1: y0 + (y1 - y0) * 0.6 };
 }
 
-/** Returns the distance from a lane's centre to the edge of its band, where arrows start and end. */
+/**
+ * Returns the distance from a lane's centre at which arrows start and end. This keeps them clear of a
+ * member's band or a client's operation bars.
+ */
 function clearance(frame: Frame, row: Row, atNs: number): number {
   if (!isMachine(row.lane)) return operationBarHeight(row) / 2;
   const life = frame.model.lives.get(row.lane.id);
@@ -221,7 +224,7 @@ export class PixelLayer {
     this.edges = Array.from({ length: height }, () => []);
   }
 
-  /** Adds a line. Requires `x0 <= x1`. */
+  /** Adds a line of the given message group. Requires `x0 <= x1`. */
   line(x0: number, y0: number, x1: number, y1: number, group: number): void {
     const { edges } = this;
     const slope = (y1 - y0) / (x1 - x0);
@@ -324,7 +327,7 @@ function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Sta
   stackOrder.forEach((group, place) => {
     const color = rgbOf(groupColor(frame.palette, group));
     const opacity = group === Group.heartbeat ? 128 : 199;
-    // A column's second pixel is paler, to separate adjacent columns.
+    // Each histogram bar is two pixels wide. The second pixel is paler, to separate adjacent bars.
     const [strong, pale] = [packed(...color, opacity), packed(...color, opacity * 0.6)];
     const [own, before] = [sums[place] as Uint32Array, sums[place - 1] ?? new Uint32Array(totals.length)];
     for (let column = 0, x = 0; column < own.length; column++, x += columnWidth) {

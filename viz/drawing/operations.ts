@@ -43,8 +43,8 @@ export function drawOperations(frame: Frame): void {
         runEnd = Math.max(pixel + 1, Math.ceil(xOf(frame, endNs[at] as number)));
         continue;
       }
-      // Draw only one thin operation per pixel. The exception is when an operation is hovered or selected,
-      // because the others then show their linearization order.
+      // Of the thin operations that share a pixel and a status, draw only the first. Draw all of them while
+      // an operation is hovered or selected, because they may then show their linearization order.
       if (thin && pixel === thinPixel && status === thinStatus && frame.operation < 0) continue;
       if (thin) {
         thinPixel = pixel;
@@ -301,8 +301,8 @@ function drawShape(
 const noteColumnWidth = 2;
 
 /**
- * Draws a tick for each note or log line. For a client that records no operations, these are all that its
- * lane shows.
+ * Draws a tick for each note that a workload recorded and each line that a machine logged. For a client that
+ * records no operations, these ticks are all that its lane shows.
  */
 export function drawClientNotes(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;

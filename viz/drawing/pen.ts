@@ -98,7 +98,7 @@ export function roundedRect(
  * Cached text widths, by pen, font and string. Labels repeat across frames, and measuring them is expensive.
  */
 const known = new WeakMap<Pen, Map<string, Map<string, number>>>();
-/** A font's cache is cleared when it reaches this many entries. */
+/** The cache of text widths for one font is cleared when it reaches this many entries. */
 const textsMax = 4000;
 
 /** Measures a string in a font. May change `pen.font`. */
@@ -123,11 +123,14 @@ export function textWidth(pen: Pen, fontName: string, text: string): number {
   return width;
 }
 
-/** Tracks the occupied ranges of one line, to keep labels from overlapping. */
+/** Tracks the occupied x ranges on one line of labels, to keep the labels from overlapping. */
 export class LabelSlots {
   private readonly taken: { readonly start: number; readonly end: number }[] = [];
 
-  /** Reserves [start, start + width] if it is free. Returns whether it was. */
+  /**
+   * Reserves `width` pixels from `start`, plus a `gap` after them. Returns false, and reserves nothing, if
+   * the range overlaps an earlier one.
+   */
   take(start: number, width: number, gap = 6): boolean {
     const end = start + width + gap;
     if (this.taken.some((slot) => start < slot.end && end > slot.start)) return false;

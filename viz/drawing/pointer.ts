@@ -23,7 +23,10 @@ import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** Wheel zooms, drag pans, hover shows a tooltip and click selects. */
+/**
+ * Attaches the timeline's pointer controls: the wheel zooms, dragging pans, hovering shows a tooltip and
+ * clicking selects.
+ */
 export function attachPointer(timeline: Timeline, session: Session, tooltip: Tooltip): void {
   const { overlay } = timeline;
   attachZoom(timeline, session);
@@ -81,8 +84,8 @@ function formatHitTime(session: Session, picked: HitTarget): string {
 }
 
 /**
- * Lets d3-zoom control the time window. When the overview or the keyboard changes the window, d3-zoom's
- * transform is updated to match.
+ * Lets d3-zoom control the time window. When something else changes the window, such as the keyboard,
+ * d3-zoom's transform is updated to match.
  */
 function attachZoom(timeline: Timeline, session: Session): void {
   const { overlay } = timeline;

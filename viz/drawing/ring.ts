@@ -49,19 +49,24 @@ interface Point {
 type Attributes = Readonly<Record<string, string | number>>;
 type Root = Selection<SVGSVGElement, unknown, null, undefined>;
 
-/** Larger clusters are drawn without links, logs or labels. */
+/** Clusters with more machines than this are drawn without links, Raft logs or status labels. */
 const detailedMax = 9;
 const clientsShown = 6;
 const slots = 8;
 /**
- * The maximum number of uncommitted entries to scan back through when looking for the last committed entry.
+ * The drawn logs scroll back to the commit index only if at most this many entries are uncommitted. Otherwise
+ * they show the newest entries.
  */
 const waitingMax = 32;
 const silenceNsMax = 2e9;
 
 /**
- * How much a beginner has been taught, which limits what is drawn. `copies`, `leaders` and `terms` each add
- * one concept to the previous level. `glance` draws the same as `leaders`, but labels it with everyday words.
+ * How much a beginners' lesson has taught so far, which limits what is drawn:
+ *
+ * - `copies`: only each machine's copy of the data.
+ * - `leaders`: also roles, votes and heartbeats.
+ * - `terms`: also Raft terms.
+ * - `glance`: like `leaders`, but with fewer labels and in everyday words.
  */
 export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
 
@@ -73,8 +78,8 @@ export function isShown(group: number | undefined, plain: BeginnerLevel | null):
 const returnRevision = argument('return', 'revision');
 
 /**
- * Returns a member's copy of the key right after `event`, such as "x = 1". That is the last successful put
- * that the member had applied. Returns '' if there is none.
+ * Returns a member's copy of the data right after `event`, such as "x = 1". Beginners' lessons use a single
+ * key, so this is the last successful put that the member had applied. Returns '' if there is none.
  */
 export function copyAt(
   { trace, lives, progress, operations }: RunModel,
@@ -128,10 +133,10 @@ export function plainResponse(operation: Operation): string {
 
 interface RingView {
   readonly palette: Palette;
-  /** Whether the logs go below the ring instead of next to it. */
+  /** Whether the Raft logs go below the ring instead of next to it. */
   readonly isUpright: boolean;
   readonly plain: BeginnerLevel | null;
-  /** Whether to draw the logs. Default: true. */
+  /** Whether to draw the members' Raft logs. Default: true. */
   readonly hasLogs?: boolean;
   /** On a phone, the drawing area's height divided by its width (see `phoneShape`). Otherwise undefined. */
   readonly phone?: number | undefined;
@@ -284,7 +289,10 @@ export class Ring {
     this.layer('labels', 'text', this.texts);
   }
 
-  /** Updates one SVG group. Groups are stacked in the order in which they are first drawn. */
+  /**
+   * Updates the SVG group `name` so that it has one `tag` element per shape. Groups are stacked in the order
+   * in which they are first drawn.
+   */
   private layer(name: string, tag: string, shapes: readonly Attributes[]): void {
     const group = this.root
       .selectAll(`g.ring-${name}`)
@@ -358,7 +366,7 @@ export class Ring {
       }),
     );
     this.layer('links', 'line', links);
-    // Add wide invisible hit targets, because a line is too thin to touch.
+    // Add a wide invisible line over each link, because the visible line is too thin to click or tap.
     const grips = links.map((link) => ({
       ...link,
       stroke: alpha(palette.background, 0),
@@ -436,7 +444,10 @@ export class Ring {
     this.layer('messages', 'circle', dots);
   }
 
-  /** Returns a machine's current state and term. The term is 0 if it has none or terms are hidden. */
+  /**
+   * Returns a machine's role or status (such as 'down') at the instant being drawn, and its Raft term. The
+   * term is 0 if the machine has none or the lesson hides terms.
+   */
   private stateOf(lane: Lane): { state: string; term: number; sinceNs: number } {
     const { model, atNs, plain } = this;
     const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
@@ -499,7 +510,7 @@ export class Ring {
     this.layer('machines', 'circle', discs);
   }
 
-  /** Writes the text inside a machine's circle, and returns it as an accessible label. */
+  /** Writes the text inside a machine's circle. Returns a description of the machine for screen readers. */
   private label({ id, name }: Lane, state: string, term: number, ink: string): string {
     const { model, plain, atNs } = this;
     const [{ x, y }, { radius }] = [this.placeOf(id), this.plan];
@@ -530,7 +541,8 @@ export class Ring {
 
   /**
    * Estimates the elapsed fraction of a member's election timeout. Traces do not record timers, so the
-   * timeout's length is known only if it expired and started an election.
+   * timeout's length is known only if the member goes on to start an election. Otherwise `silenceNsMax` is
+   * assumed.
    */
   private silenceOf(lane: number, sinceNs: number): number {
     const {
@@ -627,8 +639,9 @@ export class Ring {
   }
 
   /**
-   * Returns the log range to show: the newest entries, or those around the commit index if it would be out of
-   * view.
+   * Returns the first log index to draw and each member's entries. These are the newest entries, unless that
+   * would hide the commit index and at most `waitingMax` entries are uncommitted. In that case they start
+   * just before the commit index.
    */
   private logsInSight(): { first: number; logs: ReturnType<typeof raftLogAt>[] } {
     const { model } = this;

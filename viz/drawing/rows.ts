@@ -35,7 +35,10 @@ export interface Rows {
 
 const worldHeight = 62;
 const memberHeight = { min: 46, max: 128 };
-/** A machine without Raft roles needs space only for its log above the band and its disk below. */
+/**
+ * A machine without Raft roles needs less height: only enough for its log output above its band and its disk
+ * activity below.
+ */
 const machineHeight = { min: 46, max: 64 };
 const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
@@ -44,11 +47,11 @@ const watchHeight = { min: 44, max: 90 };
 const sectionGap = 10;
 
 /**
- * Divides `availableHeight` among the lanes. The result is taller if they do not fit at their minimum
- * heights.
+ * Divides `availableHeight` among the lanes. If they do not fit at their minimum heights, the result is
+ * taller than `availableHeight`.
  *
- * `lower` holds the lanes below the machines (default: one per client). `calls` holds the rows directly below
- * each machine, by its lane id.
+ * `lower` holds the lanes below the machines (default: one per client). `calls` maps a machine's lane id to
+ * the rows that show its outgoing calls, which go directly below that machine.
  */
 export function layOutRows(
   lanes: readonly Lane[],
@@ -114,7 +117,10 @@ const keysOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 const callsOfRun = new WeakMap<RunModel, ReadonlyMap<number, readonly LowerLane[]>>();
 const watchesOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 
-/** Returns the lower lanes. They are computed on first use and cached. */
+/**
+ * Returns the lanes to show below the machines. The lanes for keys and watches are computed on first use and
+ * cached.
+ */
 export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLane[] {
   if (which === 'keys') return kept(keysOfRun, model, byKey);
   if (which === 'watches') return kept(watchesOfRun, model, byWatch);
@@ -123,7 +129,8 @@ export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLa
 
 /**
  * Returns the rows that show each machine's outgoing calls, by the machine's lane id. A machine may need
- * several rows, because its program can have many calls in progress at once.
+ * several rows, because its program can have many calls in progress at once. The result is empty unless
+ * operations are grouped by client.
  */
 export function callLanes(model: RunModel, which: LowerLanes): ReadonlyMap<number, readonly LowerLane[]> {
   return which === 'clients' ? kept(callsOfRun, model, byMachine) : new Map();

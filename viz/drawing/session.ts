@@ -26,17 +26,21 @@ export type SessionChange =
   | 'model'
   | 'rest';
 
-/** The default time window of a live run. */
+/** The default length of the time window while a run is being simulated in the browser (a live run). */
 const liveWindowNs = 3_000_000_000;
 
 export class Session {
-  /** The displayed run. The object is replaced whenever a live run advances. */
+  /**
+   * The displayed run. While a run is being simulated in the browser, this object is replaced each time the
+   * run advances.
+   */
   model: RunModel;
   /** Whether the run is still in progress, and so has no final verdict. */
   live = false;
   window: TimeWindow;
   /**
-   * The selected trace event, or -1. A message is selected by either end, and an operation by its invocation.
+   * The index of the selected trace event, or -1. A message counts as selected if its send or its delivery
+   * is. An operation counts as selected if its invocation or its return is.
    */
   selected = -1;
   /** Operation under the pointer, -1 for none. */
@@ -55,9 +59,9 @@ export class Session {
   insideShown = false;
   /** What the lanes below the machines show. */
   lowerLanes: LowerLanes = 'clients';
-  /** The index of the violation shown last, or -1. */
+  /** The index, in the verdict's list, of the violation that the user viewed last, or -1. */
   violation = -1;
-  /** The selected event's causal cone, or null if it is not shown. */
+  /** The selected event's causal cone (its possible causes and effects), or null if the cone is not shown. */
   cone: ShownCone | null = null;
   private knownPath: OperationPath | null = null;
   private readonly listeners: ((change: SessionChange) => void)[] = [];
@@ -74,7 +78,7 @@ export class Session {
     return kind === Kind.invoke || kind === Kind.return ? trace.arg(this.selected, 0) : -1;
   }
 
-  /** The selected operation's path through the cluster, or null. */
+  /** The messages and events by which the cluster served the selected client operation, or null. */
   get path(): OperationPath | null {
     const id = this.selectedOperation;
     if (id < 0) return null;

@@ -115,7 +115,7 @@ export class Theme {
     const system: ThemeName = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
     this.name = wanted === 'light' || wanted === 'dark' ? wanted : (stored() ?? system);
     this.apply();
-    // Always print in the light theme.
+    // Switch to the light theme while the page is printed.
     let onScreen = this.name;
     addEventListener('beforeprint', () => {
       onScreen = this.name;

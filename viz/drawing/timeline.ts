@@ -26,8 +26,8 @@ const axisHeight = 30;
 const pieceMs = 8;
 
 /**
- * Shows the lanes over time: events on a canvas, the axis, cursor and selection in SVG, and labels in the
- * gutter.
+ * Shows the lanes over time. Events are drawn on a canvas. The axis, cursor and selection are SVG. The lane
+ * names are in the gutter, a column on the left.
  */
 export class Timeline {
   readonly element: HTMLElement;
@@ -79,7 +79,7 @@ export class Timeline {
     this.requestPart('all');
   }
 
-  /** Like `request`, but redraws only the overlay and the gutter. */
+  /** Like `request`, but redraws only the overlay (cursor, playhead and selection) and the lane labels. */
   requestOverlay(): void {
     if (this.requested !== 'all') this.requestPart('overlay');
   }
@@ -301,7 +301,8 @@ function operationOf({ model, selected }: Frame): Operation | undefined {
 }
 
 /**
- * Messages in flight are animated only if a typical one spans this many pixels. Shorter ones would flicker.
+ * During playback, messages in flight are animated only if a typical message's arrow is at least this many
+ * pixels wide. Shorter flights would flicker.
  */
 const flightPixelsMin = 4;
 const dotsMax = 120;
@@ -412,7 +413,7 @@ export function stateText(row: Row, atNs: number, session: Session): string {
   const { lives, durationNs } = session.model;
   const life = lives.get(row.lane.id);
   if (life === undefined) return '';
-  // A gap that lasts to the end of the run includes the run's last instant.
+  // A machine that is down or paused until the end of the run still counts as such at the run's last instant.
   const gap = life.gaps.find(
     ({ startNs, endNs }) => startNs <= atNs && (endNs > atNs || endNs >= durationNs),
   );

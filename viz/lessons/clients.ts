@@ -20,12 +20,14 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- read index
+// --- Lesson: reads with and without ReadIndex
 
 const stale: EventFinder = returns(({ illegal }) => illegal !== null);
 const isRead = ({ method }: Operation): boolean => method === 'get';
 
-/** Finds the next read that does not succeed, because it went to the partitioned member. */
+/**
+ * Finds the next read that does not succeed. In this lesson, that is a read sent to the partitioned member.
+ */
 const failedRead: EventFinder = (run, after) => {
   const find = begins(isRead);
   for (let at = find(run, after); at >= 0; at = find(run, at))
@@ -34,8 +36,8 @@ const failedRead: EventFinder = (run, after) => {
 };
 
 /**
- * Returns the violation that reports the first stale read after the partition. It has to be looked up,
- * because the injected bug also causes other stale reads.
+ * Returns the violation that reports the first stale read after the partition. The verdict may list several
+ * violations, because the injected bug also causes other stale reads.
  */
 function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][number] | undefined {
   const read = operationOf(run, thereafter(injected('partition'), stale)(run, -1));
@@ -157,7 +159,7 @@ export const readIndex: Lesson = {
   end: 'A linearizable read must involve a quorum, not just one member.',
 };
 
-// --- lease expiry
+// --- Lesson: a lease expires
 
 const succeeded = (method: string) => (operation: Operation) =>
   operation.method === method && operation.status === Status.ok;
@@ -264,7 +266,7 @@ export const leaseExpiry: Lesson = {
   end: 'A lease depends on clocks on both sides: the holder must stop working before the cluster revokes it.',
 };
 
-// --- quota alarm
+// --- Lesson: the storage quota alarm
 
 const isPut = ({ method, key }: Operation): boolean => method === 'put' && key.startsWith('big/');
 /** etcd's ErrNoSpace. Its text is part of etcd's API. */

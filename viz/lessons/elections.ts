@@ -24,7 +24,7 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- election
+// --- Lesson: a leader is elected
 
 export const election: Lesson = {
   id: 'election',
@@ -139,7 +139,7 @@ export const election: Lesson = {
   end: 'A majority elects at most one leader per term, election timeouts are random, and a member that sees a higher term steps down.',
 };
 
-// --- split vote
+// --- Lesson: a split vote
 
 const campaigns = becomes('candidate');
 
@@ -239,7 +239,7 @@ export const splitVote: Lesson = {
   end: 'Safety never depends on timing, but liveness does. Random timeouts ensure that eventually there is only a single candidate.',
 };
 
-// --- pre vote
+// --- Lesson: a partition with and without PreVote
 
 /** Returns the partitioned follower: the first member in the fault's `from` list. */
 function isolated(run: RunModel): number {

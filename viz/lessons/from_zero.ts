@@ -33,23 +33,28 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- Queries on a run
+// --- Helpers that look up facts in a lesson's run
 
 const camera = { beforeMs: 300, afterMs: 100 };
 const requests = (call: string): EventFinder => begins((operation) => plainCall(operation) === call);
 const crash = event('crash');
 
-/** Returns the machines whose copy of x equals `value` right after an event. */
+/** Returns the machines whose copy of the key x equals `value` right after the event `at`. */
 function holders(run: RunModel, at: number, value: number): number[] {
   return run.members.map(({ id }) => id).filter((id) => copyAt(run, id, at) === `x = ${value}`);
 }
 
-/** Finds the apply event after which exactly `machines` machines have `value`. */
+/**
+ * Finds the next apply event after which exactly `machines` machines have `value` as their copy of the key x.
+ */
 function copied(value: number, machines: number): EventFinder {
   return event('apply', (run, at) => holders(run, at, value).length === machines);
 }
 
-/** Finds the later of two events: the current operation's return, and the event that `find` finds. */
+/**
+ * Returns a finder that starts at an operation's invocation. It yields whichever comes later: that
+ * operation's return, or the event that `find` finds.
+ */
 function returnedAnd(find: EventFinder): EventFinder {
   return (run, at) => (find(run, at) < 0 ? -1 : Math.max(itsReturn(run, at), find(run, at)));
 }
@@ -74,7 +79,7 @@ const alive = (run: RunModel, at: number): number =>
 const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
 const succeeded = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
 
-// --- why agree at all?
+// --- Lesson: why machines must agree
 
 const agree: Lesson = {
   id: 'agree',
@@ -148,7 +153,7 @@ const agree: Lesson = {
   end: 'Copies can differ. So machines must *agree*: a client receives the newest number, or nothing.',
 };
 
-// --- one machine dies
+// --- Lesson: one machine dies
 
 const oneDies: Lesson = {
   id: 'one-dies',
@@ -207,7 +212,7 @@ const oneDies: Lesson = {
   end: 'With three machines, one may die.',
 };
 
-// --- a leader
+// --- Lesson: what a leader is
 
 const leader: Lesson = {
   id: 'leader',
@@ -272,7 +277,7 @@ const leader: Lesson = {
   end: 'When a leader is silent, the others choose a new one.',
 };
 
-// --- a term
+// --- Lesson: what a term is
 
 const term: Lesson = {
   id: 'term',
@@ -340,7 +345,7 @@ const term: Lesson = {
   end: 'A leader that sees a higher term becomes a follower.',
 };
 
-// --- a majority
+// --- Lesson: what a majority is
 
 const majority: Lesson = {
   id: 'majority',

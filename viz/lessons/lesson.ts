@@ -14,12 +14,12 @@ import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translated } from '../model/text.ts';
 
-/** Returns the first matching event after the event `after`, or -1. */
+/** Searches a run's trace. Returns the index of the first matching event after the event `after`, or -1. */
 export type EventFinder = (run: RunModel, after: number) => number;
 
 /**
- * A step resolved against its run. `at` is the event that it waits for, and `shown` the event that it
- * reveals.
+ * A lesson step whose events have been located in its run. `at` is the event at which the step asks its
+ * question. `shown` is the event that answers the question.
  */
 export interface Scene {
   readonly run: RunModel;
@@ -62,7 +62,10 @@ export interface LessonStep {
   readonly title: string;
   /** The index of the step's run. Default: 0. */
   readonly run?: number;
-  /** Completes "Waiting for ...", such as "the leader to crash". */
+  /**
+   * The text that completes "Waiting for ..." while playback approaches the `when` event, such as "the leader
+   * to crash".
+   */
   readonly waits: string;
   readonly when: EventFinder;
   /**
@@ -71,14 +74,14 @@ export interface LessonStep {
    */
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
-  /** Describes the situation. Events after `when` are still hidden. */
+  /** Describes the situation at the `when` event. The learner cannot see later events yet. */
   readonly text: LessonText;
   readonly question: Question;
   /** Finds the event that answers the question. Later events stay hidden. */
   readonly reveal: EventFinder;
-  /** Explains what happened. */
+  /** Explains what happened. It is shown once the learner has answered or skipped the question. */
   readonly answer: LessonText;
-  /** A claim about the run that the step's text depends on, and its check. */
+  /** A claim about the run that the step's text depends on, and a function that checks the claim. */
   readonly assert: { readonly claim: LessonText; readonly holds: (scene: Scene) => boolean };
 }
 
@@ -90,8 +93,8 @@ export interface Lesson {
   /** A one-line summary of what the lesson teaches. */
   readonly summary: string;
   /**
-   * If set, this is a beginner lesson. It opens on a simplified animation of the cluster that shows only the
-   * concepts of this level, with the viewer's tools hidden.
+   * If set, this is a lesson for beginners. It opens with a simplified animation of the cluster, which shows
+   * only the concepts of the given level. The viewer's tools are hidden.
    */
   readonly plain?: BeginnerLevel;
   readonly runs: readonly LessonRun[];
@@ -108,7 +111,8 @@ export class LessonError extends Error {
 }
 
 /**
- * Finds each step's events. A step searches from the event that the previous step revealed in the same run.
+ * Locates each step's events in its run. The search for a step starts after the event that the previous step
+ * of the same run revealed. Throws LessonError if an event does not occur.
  */
 export function resolveScenes(lesson: Lesson, runs: readonly RunModel[]): readonly Scene[] {
   const seen = new Map<number, number>();
@@ -126,14 +130,15 @@ export function resolveScenes(lesson: Lesson, runs: readonly RunModel[]): readon
 }
 
 /**
- * The time added after a revealed event (1 ms), so that a live run resumed there already includes that event.
+ * A margin of 1 ms around the time at which a lesson's run is continued interactively. It ensures that the
+ * continued run already includes the last revealed event.
  */
 const afterNs = 1_000_000;
 
 /**
- * Returns, for each of a lesson's runs, the virtual time in ns from which the learner can continue it live.
- * That is just after its last revealed event. It is capped below the end of the workload, where a recorded
- * run starts its recovery phase and so differs from a live run.
+ * Returns, for each of a lesson's runs, the virtual time in ns from which the learner can continue the run
+ * interactively. That is just after the run's last revealed event, but always before the end of the workload.
+ * At that point the recorded run starts its recovery phase, which an interactive run would not do.
  */
 export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: readonly Scene[]): number[] {
   return runs.map((_, at) => {
@@ -175,7 +180,7 @@ export function thereafter(first: EventFinder, second: EventFinder): EventFinder
   };
 }
 
-/** A finder that returns the event at which the search starts. */
+/** A finder that does not search: it returns its starting event, `after`. */
 export const itself: EventFinder = (_, after) => after;
 
 /** Returns an event's argument by name. */
@@ -239,8 +244,8 @@ export const itsReturn: EventFinder = (run, after) => {
 };
 
 /**
- * Returns a finder that applies `find`, but accepts only events on the same lane as the event at which the
- * search starts.
+ * Returns a finder that applies `find`, but accepts only events on the same lane (machine or client) as its
+ * starting event, `after`.
  */
 export function onItsLane(find: EventFinder): EventFinder {
   return (run, after) => {
@@ -250,7 +255,7 @@ export function onItsLane(find: EventFinder): EventFinder {
   };
 }
 
-/** Finds the first operation that returns at least `ms` later. */
+/** Finds the first return of any operation that happens at least `ms` after the starting event. */
 export function returnsLater(ms: number): EventFinder {
   return (run, after) => {
     const { timesNs } = run.trace;
@@ -300,7 +305,10 @@ export function operationOf(run: RunModel, at: number): Operation | undefined {
   return run.operations.byId(run.trace.arg(at, argument('invoke', 'operation')));
 }
 
-/** Returns the running leader with the highest term right after an event, or 0 if there is none. */
+/**
+ * Returns the id of the leader right after an event, or 0 if there is none. Members that are down are
+ * ignored. If several members consider themselves leader, it picks the one with the highest term.
+ */
 export function leaderAt(run: RunModel, at: number): number {
   let leader = 0;
   let term = -1;
@@ -321,7 +329,10 @@ export function lastBefore(run: RunModel, kind: KindName, lane: number, before: 
   return -1;
 }
 
-/** Returns the URL fragment that opens a lesson's run live at this virtual time. */
+/**
+ * Returns the URL fragment that simulates a lesson's run in the browser up to `atNs`, so that the user can
+ * continue it interactively.
+ */
 export function runAddress({ scenario, seed, bugs }: Lesson['runs'][number], atNs: number): string {
   const params = new URLSearchParams({
     live: 'on',

@@ -28,7 +28,7 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- replication
+// --- Lesson: a write is replicated
 
 const isPut = ({ kind }: { readonly kind: number }): boolean => kind === 0;
 /** Finds the leader advancing its commit index. */
@@ -182,9 +182,9 @@ export const replication: Lesson = {
   end: 'An acknowledged write is on the disks of a majority. A lagging member catches up from the leader’s log.',
 };
 
-// --- fsync loss
+// --- Lesson: responding before fsync loses writes
 
-/** Returns the last index that a member acknowledged to its leader before an event. */
+/** Returns the last log index that a member acknowledged to its leader before the event `before`, or 0. */
 function acknowledged(run: RunModel, lane: number, before: number): number {
   const type = messageTypeNames.indexOf('MsgAppResp');
   for (let at = before - 1; at >= 0; at--) {
@@ -318,7 +318,7 @@ export const fsyncLoss: Lesson = {
   end: 'A write is not durable until it is synced. An acknowledgement guarantees durability, so it must come after the fsync.',
 };
 
-// --- figure8
+// --- Lesson: Figure 8 of the Raft paper
 
 const leads = becomes('leader');
 const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'term');

@@ -21,7 +21,7 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- snapshot install
+// --- Lesson: catching up from a snapshot
 
 function isolated(run: RunModel): number {
   const action = JSON.parse(run.trace.text(injected('partition')(run, -1), 0)) as {
@@ -159,7 +159,7 @@ export const snapshotInstall: Lesson = {
   end: 'A snapshot replaces a prefix of the log with the state that those entries produced.',
 };
 
-// --- membership change
+// --- Lesson: a membership change
 
 const requested = (request: string) => injected('admin', (action) => action['request'] === request);
 

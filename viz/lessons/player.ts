@@ -25,7 +25,10 @@ import {
 } from './lesson.ts';
 
 interface PlayerHost {
-  /** Replaces the displayed run. The host then calls `attach` with the new page. */
+  /**
+   * Replaces the displayed run. The implementation must then call `LessonPlayer.attach` with the new run's
+   * page.
+   */
   display(model: RunModel): void;
   /** Called when the learner moves to another step, counted from 1. */
   moved(step: number): void;
@@ -45,8 +48,8 @@ export class LessonPlayer {
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
   /**
-   * Whether the cluster animation (the stage) is shown. False if the learner switched to the timeline. The
-   * choice persists when a step displays a different run.
+   * Whether the learner is viewing the cluster animation (the stage) rather than the timeline. It is stored
+   * here so that the same view opens when a step displays a different run.
    */
   private isOnStage = true;
 
@@ -63,7 +66,9 @@ export class LessonPlayer {
     });
   }
 
-  /** The current step's run. */
+  /**
+   * The run to display: the current step's run, or always the first run if the lesson shows two side by side.
+   */
   get model(): RunModel {
     return this.models[this.runShown] as RunModel;
   }
@@ -74,7 +79,9 @@ export class LessonPlayer {
     return steps[Math.min(this.place.step, steps.length - 1)]?.run ?? 0;
   }
 
-  /** Opens the current step with its answer already revealed. */
+  /**
+   * Marks the current step's question as skipped, so that the step opens with its answer already revealed.
+   */
   skipQuestion(): void {
     this.chosen.set(this.place.step, -1);
   }
@@ -133,7 +140,10 @@ export class LessonPlayer {
     this.panel.element.querySelector<HTMLElement>('.lesson-answer')?.focus();
   }
 
-  /** Starts the current step, and advances time to the event that it waits for. */
+  /**
+   * Starts the current step, and advances playback to the event at which the step asks its question. After
+   * the last step, shows the lesson's summary and the whole run.
+   */
   private enter(): void {
     const { parts, curtain, place } = this;
     if (parts === null || curtain === null) return;
@@ -146,7 +156,7 @@ export class LessonPlayer {
       parts.page.classList.add('lesson-over');
       this.panel.render({ ...place, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
-      // In a beginner lesson, playback ends at the last step's event.
+      // In a beginner lesson, leave the animation at the event that the last step revealed.
       if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
       return;
     }
@@ -162,7 +172,8 @@ export class LessonPlayer {
     const atNs =
       timeOf(scene, scene.at) + (this.lesson.steps[step]?.stopsBefore === true ? -marginNs : marginNs);
     const { startNs } = this.frameEvent(scene, scene.at);
-    // Clear the live region, or a screen reader would announce the selected operation's result.
+    // Clear the ARIA live region. Otherwise a screen reader would announce the selected operation's result,
+    // which can give away the answer.
     parts.announce('');
     void curtain.moveTo(atNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
@@ -186,7 +197,9 @@ export class LessonPlayer {
     void this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs);
   }
 
-  /** Sets the time window, selects the event and scrolls its lane into view. */
+  /**
+   * Sets the time window for the current step, selects the event `selected` and scrolls its lane into view.
+   */
   private frameEvent(scene: Scene, selected: number): { readonly startNs: number } {
     const { parts, lesson, place } = this;
     const step = lesson.steps[place.step];
@@ -211,8 +224,8 @@ export class LessonPlayer {
 }
 
 /**
- * The distance between an event and the edge of the curtain that hides the future, so that the event is
- * clearly either visible or hidden.
+ * The virtual time between an event and the edge of the `Curtain`, the overlay that hides later events. The
+ * margin makes the event clearly either visible or hidden.
  */
 const marginNs = 300_000;
 const leadNsMin = 15_000_000;
@@ -228,13 +241,13 @@ function bringIntoView({ timeline }: RunParts, y: number, height: number): void 
   else if (below > 0) timeline.scrollBy(below);
 }
 
-/** The parts of a run's page that a lesson or a bug's description can use. */
+/** The parts of a run's page that are exposed to a lesson, or to the panel that describes an injected bug. */
 export interface RunParts {
   readonly session: Session;
   readonly timeline: Timeline;
   /** The root element of the run's page. */
   readonly page: HTMLElement;
-  /** The sidebar. A lesson or a bug's description inserts its panel at the top. */
+  /** The sidebar. A lesson, or the description of an injected bug, inserts its panel at the top. */
   readonly side: HTMLElement;
   /** Writes a message to the ARIA live region. */
   readonly announce: (message: string) => void;
@@ -251,7 +264,11 @@ export interface RunParts {
 interface LessonPosition {
   readonly step: number;
   readonly chosen: number | null;
-  /** Whether playback has reached the step's event. */
+  /**
+   * Whether the step's text is shown and its question can be answered. This normally becomes true when
+   * playback reaches the step's event. It is true from the start in beginner lessons and in steps that are
+   * already answered.
+   */
   readonly arrived: boolean;
 }
 
@@ -264,7 +281,10 @@ interface LessonActions {
 class LessonPanel {
   readonly element: HTMLElement;
   private readonly lesson: Lesson;
-  /** The virtual time, in ns, from which each run can continue live. */
+  /**
+   * For each of the lesson's runs, the virtual time in ns from which the learner can continue it
+   * interactively.
+   */
   private readonly ends: readonly number[];
   private readonly actions: LessonActions;
   private writeNotes = (): void => undefined;
@@ -467,7 +487,7 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
           type: 'button',
           class: at < now ? 'past' : at === now ? 'now' : '',
           'aria-current': at === now ? 'step' : undefined,
-          // Omit later steps' titles, which could give away this step's answer.
+          // Omit the titles of later steps, which could give away the current step's answer.
           'aria-label':
             at > now
               ? t`Step ${at + 1} of ${lesson.steps.length}`
@@ -493,7 +513,7 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
   const [right, skipped] = [chosen === step.question.right, chosen === -1];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
-  // Truncate long values.
+  // Shorten long keys and values in the event's description to 24 characters.
   const happened = describeTraceEvent(run, shown).replaceAll(/(\w{24})\w+/g, '$1\u2026');
   const when = formatVirtualTime(run.trace.timesNs[shown] as number);
   return h(
@@ -507,8 +527,8 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
 }
 
 /**
- * Renders the claim that a step asserts about its run, and whether it holds. In beginner lessons it is
- * collapsed, because it repeats the answer.
+ * Renders the claim that a step asserts about its run, and whether the claim holds. In beginner lessons a
+ * claim that holds is collapsed, because it only repeats the answer.
  */
 function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLElement {
   const [holds, claimText] = [assert.holds(scene), renderText(assert.claim, scene)];
@@ -546,7 +566,10 @@ function notesOf(
   ];
 }
 
-/** A popup window for speaker notes. It stays open across lessons and forwards key presses. */
+/**
+ * A popup window for speaker notes. It stays open across lessons, and forwards its key presses to the lesson
+ * panel.
+ */
 class SpeakerNotes {
   private window: Window | null = null;
 
@@ -592,8 +615,8 @@ class Curtain {
   }
 
   /**
-   * Moves the curtain, and resolves when it arrives. If another move interrupts it, the promise stays
-   * pending.
+   * Moves the curtain's edge from `fromNs` to `atNs`, and resolves when it arrives. If another move
+   * interrupts this one, the promise never settles.
    */
   moveTo(atNs: number, fromNs = this.atNs): Promise<boolean> {
     cancelAnimationFrame(this.frame);

@@ -15,7 +15,7 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-// --- watch resume
+// --- Lesson: a v3 watch resumes on another member
 
 const receives = (least: number) => event('watched', (run, at) => arg(run, at, 'watched', 'count') >= least);
 const begins = event('watched', (run, at) => arg(run, at, 'watched', 'count') === 0);
@@ -127,12 +127,12 @@ export const watchResume: Lesson = {
   end: 'A revision is a position in a history that all members share, so a watch does not depend on one connection.',
 };
 
-// --- v2 watch
+// --- Lesson: a v2 watcher falls behind
 
-/** The size of the v2 store's event history. */
+/** The number of events that etcd's v2 store keeps in its history. */
 const kept = 1000;
 const changes = 1200;
-/** The slow client, and a client that keeps up with every event. */
+/** The names of two watching clients: `slow` falls behind, and `prompt` keeps up with every event. */
 const slow = 'c6';
 const prompt = 'c4';
 const awayMs = 5000;
@@ -144,7 +144,7 @@ interface V2WatchNote {
   readonly event: { readonly index: number; readonly node: { readonly key: string } };
 }
 
-/** Returns the data of a client's note about its v2 watch. */
+/** Returns the data of the note event `at`, in which a client recorded a v2 watch request or event. */
 function noteAt(run: RunModel, at: number): V2WatchNote {
   return clientNote(run.trace.text(at, 0))?.data as V2WatchNote;
 }
@@ -164,7 +164,9 @@ const received = (client: string): EventFinder => noted(client, 'v2-watch-event'
 const requests = (refused: number | null): EventFinder =>
   noted(slow, 'v2-watch-request', (what) => what.refused === refused);
 
-/** Finds the last event that the slow client receives before its long absence. */
+/**
+ * Finds the last watch event that the slow client receives before it stops polling for longer than `awayMs`.
+ */
 const lastBeforeAbsence: EventFinder = (run, after) => {
   for (let at = received(slow)(run, after); at >= 0;) {
     const next = noted(slow, 'v2-watch-request')(run, at);
@@ -174,7 +176,10 @@ const lastBeforeAbsence: EventFinder = (run, after) => {
   return -1;
 };
 
-/** Finds the change that evicts the slow client's next event from the history. */
+/**
+ * Starting at a watch event of the slow client, finds the change that pushes the following event out of the
+ * v2 store's history.
+ */
 const overwritten: EventFinder = (run, after) => {
   const needed = noteAt(run, after).event.index + 1;
   return noted(prompt, 'v2-watch-event', (what) => what.event.index >= needed + kept)(run, after);
@@ -234,7 +239,8 @@ export const v2Watch: Lesson = {
     {
       title: 'It is back',
       waits: 'the program to be back',
-      // One event records both the request and its response, so stop just before it.
+      // One trace event records both the request and its response. Stop just before it, so that the response
+      // does not give away the answer.
       when: (run, after) => requests(401)(run, after) - 1,
       camera: { beforeMs: 400, afterMs: 60 },
       text: () =>

@@ -108,7 +108,7 @@ export class ActMenu {
       Home: 0,
       End: last,
     }[event.key];
-    // Keep the key from triggering timeline shortcuts.
+    // Keep the key press from also triggering the timeline's keyboard shortcuts.
     event.stopPropagation();
     if (to !== undefined) this.items[to]?.focus();
     else if (event.key === 'Escape' || event.key === 'Tab') this.close(true);
@@ -179,7 +179,10 @@ function lifeAt(model: RunModel, member: number, atNs: number): LifeState {
   return gap?.kind ?? 'up';
 }
 
-/** Returns the target and time of an event, or null if `event` is -1. */
+/**
+ * Returns the menu target and virtual time for a trace event. The target is the link for a message, and
+ * otherwise the event's lane. Returns null if `event` is -1.
+ */
 export function placeOfEvent(model: RunModel, event: number): TargetAtTime | null {
   if (event < 0) return null;
   const { trace, messages } = model;

@@ -11,7 +11,7 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { MenuTarget as FaultTarget } from '../../sim/faults/fault.ts';
 import { hasEtcdClients, isEtcdMember, isMachine } from '../model/lanes.ts';
 
-/** A menu entry: faults that are injected together, in order. */
+/** A context menu entry. Choosing it injects its `actions` (faults or client requests) together, in order. */
 export interface MenuAction {
   readonly id: string;
   /** The label, already translated. */
@@ -20,7 +20,7 @@ export interface MenuAction {
   readonly actions: readonly FaultAction[];
   /**
    * If set, choosing the entry opens the client request form, filled in with these values. The request is
-   * then built from the form, and `actions` only holds an example of it.
+   * then built from the form, and `actions` holds only an example request.
    */
   readonly form?: CallStart;
 }
@@ -48,7 +48,7 @@ export type Target =
       readonly kind: 'link';
       readonly from: number;
       readonly to: number;
-      /** The type of the Raft message that the user clicked. */
+      /** If the user chose the link by clicking a Raft message, that message's type. */
       readonly type?: MessageTypeName;
     };
 
@@ -186,7 +186,8 @@ function partitionActs(member: number, { machines, clients, names }: ClusterShap
       group,
       actions: partition([member], others),
     });
-  // Offer to partition a pair of members only if that differs from isolating a single one.
+  // Offer to partition this member together with a second one, but only with four or more machines. With
+  // three, that would be the same as isolating the remaining machine.
   if (machines.length > 3)
     for (const mate of others) {
       const rest = others.filter((other) => other !== mate);
@@ -241,7 +242,8 @@ function linkActs(link: Extract<Target, { kind: 'link' }>, { names, machines }: 
   const [from, to] = [[link.from], [link.to]];
   const back = `${names.get(link.to) ?? ''} \u2192 ${names.get(link.from) ?? ''}`;
   const group = translatable('Network link');
-  // Only members exchange Raft messages.
+  // Offer actions on one Raft message type only for a link between two machines, because clients exchange no
+  // Raft messages.
   const isRaft = machines.includes(link.from) && machines.includes(link.to);
   const { type: _, ...bare } = link;
   return inOrder([

@@ -18,8 +18,9 @@ export class CallDialog {
   private waitsForResponse = true;
 
   /**
-   * Opens the dialog. `when` is a label such as "Now, at 3.2 s". If `isPaused`, the dialog also offers to
-   * advance the paused live run until the response arrives.
+   * Opens the dialog. `when` is a label such as "Now, at 3.2 s". `isPaused` means that the request goes to a
+   * paused live run (one that is simulated in the browser). The dialog then also offers to advance that run
+   * until the response arrives.
    */
   open(
     start: CallStart,
@@ -132,7 +133,8 @@ interface Inputs {
 }
 
 /**
- * The request's input fields. Only those for the chosen kind are shown, and values persist between requests.
+ * The input fields of the request form. Only the fields that the chosen kind of request needs are shown.
+ * Values persist between requests.
  */
 class CallForm {
   readonly element = h('div', { class: 'call-fields' });
@@ -189,8 +191,8 @@ class CallForm {
   }
 
   /**
-   * Shows the fields for a kind. `members` are the selectable members, and `via` is the preselected one (0
-   * for any).
+   * Shows the fields for one kind of request. `members` are the members that the request can be sent to.
+   * `via` is the member to preselect, or 0 to keep the previous choice.
    */
   show(kind: CallKind, members: ReadonlyMap<number, string>, via: number): void {
     this.kind = kind;

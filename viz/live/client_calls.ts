@@ -1,4 +1,7 @@
-/** Manual client requests: opens the form, injects the request, and lists the results below the live bar. */
+/**
+ * Client requests that the user sends by hand. This module opens the request form, injects the request into
+ * the run, and lists the results below the live run's control bar.
+ */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
@@ -11,7 +14,10 @@ import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
-/** Within this time, a request either gets a response or times out. */
+/**
+ * The longest virtual time to wait for a request's result. By then the request has either received a response
+ * or timed out.
+ */
 const responseNsMax = 3_000_000_000;
 
 interface ClientCallsHost {
@@ -53,7 +59,10 @@ export class ClientCalls {
       .catch((error: unknown) => this.host.showError(t`Could not load the request form: ${String(error)}`));
   }
 
-  /** Preloads the form, so that keystrokes right after the shortcut are not lost. */
+  /**
+   * Preloads the form, so that no keystrokes are lost when the user opens it with a keyboard shortcut and
+   * starts typing.
+   */
   prepare(): void {
     this.form().catch(() => undefined);
   }
@@ -77,11 +86,11 @@ export class ClientCalls {
 
 type CallAction = Extract<FaultAction, { kind: 'call' }>;
 
-/** A manual request and its result so far. */
+/** A client request that the user sent by hand, and its result so far. */
 interface CallResult {
   /**
-   * The trace event to select when the user clicks the result: the request's return if it has one, otherwise
-   * its invocation, otherwise the event that injected it.
+   * The trace event to select when the user clicks the result. This is the request's most recent event: its
+   * return, its invocation, or the event that injected it. For a watch, it is the last delivery of changes.
    */
   readonly event: number;
   readonly description: string;
@@ -93,7 +102,9 @@ const watchNumber = argument('watched', 'watch');
 const watchCount = argument('watched', 'count');
 const watchText = argument('watched', 'text');
 
-/** Incrementally collects the manual requests of a growing run. */
+/**
+ * Collects the requests that the user sent by hand. As the run grows, each call scans only the new events.
+ */
 class CallResults {
   private readonly calls: { readonly event: number; readonly action: CallAction }[] = [];
   private seen = 0;
@@ -163,7 +174,7 @@ function describeChange({ type, key, value, revision }: WatchedChange): string {
   return `${request} ${t`at revision ${revision}`}`;
 }
 
-/** Returns the event of the last manual request, or -1. */
+/** Returns the event that injected the user's most recent client request, or -1. */
 function lastManualCall({ trace }: RunModel): number {
   for (let row = trace.length - 1; row >= 0; row--) {
     if (trace.kinds[row] !== Kind.fault) continue;

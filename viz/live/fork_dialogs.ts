@@ -23,7 +23,7 @@ interface ForksActions {
 export type SavedForm = 'trace' | 'scenario' | 'test';
 
 const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
-/** The most faults to list. Rendering more would be slow. */
+/** The maximum number of faults to list. Rendering more would be slow. */
 const shownMax = 400;
 
 /** Shows the tree of forks, the displayed run's fault schedule, and the ways to save it. */
@@ -169,7 +169,10 @@ const rests: readonly (readonly [ForkRest, string])[] = [
   ['nemesis', translatable("the scenario's nemesis continues and reacts to the change")],
 ];
 
-/** Prompts for a fork's name and how it continues. */
+/**
+ * Asks for a fork's name, which faults follow the fork point, and whether to continue interactively or run to
+ * the end.
+ */
 export class ForkDialog {
   readonly element = h('dialog', { class: 'fork-dialog', 'aria-labelledby': 'fork-title' });
 

@@ -1,6 +1,7 @@
 /**
- * A run that advances in a worker while the user watches. Each worker response carries the new events. The
- * model is rebuilt from the whole trace, so longer runs are redrawn less often. Loaded on first use.
+ * A live run: a run that is simulated in a web worker while the user watches. Each worker response carries
+ * the new events. The viewer's model is rebuilt from the whole trace each time, so longer runs are redrawn
+ * less often. This module is loaded on first use.
  */
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
@@ -19,7 +20,7 @@ import type {
 } from '../model/worker_protocol.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-// --- Pacing
+// --- Converting wall-clock time to virtual time
 
 /** The playback speeds that the user can choose, in virtual seconds per wall-clock second. */
 export const speeds: readonly number[] = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
@@ -36,7 +37,7 @@ export function nextNs(nowNs: number, elapsedMs: number, speed: number): number 
   return nowNs + Math.max(1, Math.round(Math.min(elapsedMs, turnMsMax) * speed * 1e6));
 }
 
-/** The largest fraction of wall time to spend on rebuilding the model. */
+/** The largest fraction of wall time to spend on rebuilding the viewer's model from the trace. */
 const redrawShare = 0.3;
 const redrawMsMin = 40;
 
@@ -49,12 +50,15 @@ export function speedText(speed: number): string {
   return speed < 1 ? t`${Math.round(speed * 1000)} virtual ms a second` : t`${speed} virtual s a second`;
 }
 
-// --- the run
+// --- Controlling a live run
 
-/** `model`: new events arrived. `state`: the run started, paused, ended or changed speed. */
+/**
+ * What changed in a live run. `model` means that new events arrived. `state` means that the run resumed,
+ * paused, ended, failed or changed speed, or that a step or an injection finished.
+ */
 type LiveChange = 'model' | 'state';
 
-/** How far `until` advances between checks of its condition. */
+/** The virtual time by which `LiveRun.until` advances between checks of its condition. */
 const waitStepNs = 10_000_000;
 
 export class LiveRun {
@@ -63,10 +67,10 @@ export class LiveRun {
   /** Whether the workload has ended. */
   over: boolean;
   running = false;
-  /** Whether the user has injected anything. */
+  /** Whether the user has tried to inject a fault or a client request. */
   isChanged = false;
   speed = usualSpeed;
-  /** The worker's last error message, or ''. */
+  /** The error message if the last request to the worker failed, otherwise ''. */
   errorMessage = '';
   private readonly simulator: Simulator;
   private readonly trace = new GrowingTrace();
@@ -127,8 +131,8 @@ export class LiveRun {
   }
 
   /**
-   * Advances the run by the time elapsed since the last call. It is called once per animation frame, so the
-   * run does not advance in a hidden tab.
+   * Advances the run in proportion to the wall time since its previous advance. This is called once per
+   * animation frame, so the run does not advance in a hidden tab.
    */
   private turn(): void {
     if (!this.running) return;
@@ -147,7 +151,10 @@ export class LiveRun {
     this.emit('state');
   }
 
-  /** Advances at full speed until `holds` returns true, for at most `forNs`. */
+  /**
+   * Advances at full speed until `holds` returns true, for at most `forNs` of virtual time. It also stops if
+   * the workload ends or the worker fails.
+   */
   async until(holds: (model: RunModel) => boolean, forNs: number): Promise<void> {
     const endNs = this.nowNs + forNs;
     while (this.nowNs < endNs && !this.over && this.errorMessage === '' && !holds(this.model)) {
@@ -270,7 +277,7 @@ export class GrowingTrace {
     this.texts += textEnds.length;
   }
 
-  /** Returns views of the rows received so far. */
+  /** Returns the events received so far, as views of the underlying arrays. */
   columns(): TraceColumns {
     const { length, texts } = this;
     const textLength = texts === 0 ? 0 : (this.textEnds[texts - 1] as number);

@@ -1,4 +1,7 @@
-/** Parses URLs that start a live run. The start page's form builds them. */
+/**
+ * Parses URLs that start a live run, which is simulated in the browser while the user watches. The start
+ * page's form builds these URLs.
+ */
 import { linkParams, liveOptions } from '../model/run_source.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
@@ -14,7 +17,10 @@ export const busyCluster = 'calm-days';
 /** A live run ends after this much virtual time, unless the user finishes it earlier. */
 export const liveDurationMs = 600_000;
 
-/** The virtual time to skip at the start of a live run, while the cluster boots and elects a leader. */
+/**
+ * The virtual time to skip at the start of a live run, while the cluster boots and elects a leader. It
+ * applies unless the URL gives a start time.
+ */
 const headStartNs = 1_500_000_000;
 
 export interface LiveStart {

@@ -1,7 +1,9 @@
 /**
- * Handles every user action that changes the displayed run, from the context menu, the keyboard, the live bar
- * or the fork list. An action applies to a live run immediately, and forks a recorded run. page/run_page.ts
- * loads this module lazily.
+ * Handles every user action that changes the displayed run, whether it comes from the context menu, the
+ * keyboard, the control bar or the list of forks.
+ *
+ * In a live run (one that is still being simulated in the browser), an action takes effect immediately. In a
+ * recorded run, it creates a fork. page/run_page.ts loads this module lazily.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
@@ -37,11 +39,14 @@ const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
 
 export class RunControls {
   /**
-   * The elements above the timeline: status messages, a warning if the run differs from the one that its URL
-   * was made from, and the live run's control bar.
+   * The elements shown above the timeline:
+   *
+   * - status messages
+   * - a warning if a shared link did not reproduce the original run
+   * - for a run that is still being simulated, its control bar and the results of the user's requests
    */
   readonly top: readonly HTMLElement[];
-  /** Dialogs and the menu. */
+  /** The elements that float above the page: the context menu and the dialogs. */
   readonly layers: readonly HTMLElement[];
   private readonly workspace: Workspace;
   private readonly view: ControlledRun;
@@ -75,7 +80,9 @@ export class RunControls {
     void this.workspace.underway?.live.step();
   }
 
-  /** Opens the menu for the selected event's lane or link, or for the cluster if nothing is selected. */
+  /**
+   * Opens the context menu for the selected event's lane or link, or for the cluster if nothing is selected.
+   */
   actHere(): void {
     const { session } = this.view;
     const place = placeOfEvent(session.model, session.selected);
@@ -83,8 +90,8 @@ export class RunControls {
   }
 
   /**
-   * Opens the menu for a machine or link in the cluster animation. If `delayMs` is set, it opens no menu and
-   * instead delays that link in both directions.
+   * Opens the context menu for a machine or link in the cluster animation. If `delayMs` is nonzero, it opens
+   * no menu and instead delays that link in both directions.
    */
   actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
     const { model } = this.view.session;
@@ -100,7 +107,7 @@ export class RunControls {
     else void this.actNow(actions);
   }
 
-  /** Opens the request form for the selected event's client, or for the first client. */
+  /** Opens the request form. The selected event's client is preselected, or else the first client. */
   openCallForm(): void {
     const { session } = this.view;
     const place = placeOfEvent(session.model, session.selected);
@@ -238,7 +245,8 @@ export class RunControls {
     const live = this.workspace.underway?.live;
     const when =
       past || live === undefined ? t`from ${moment(atNs)} on, as a fork` : t`now, at ${moment(live.nowNs)}`;
-    // In a live run, the member's state now may differ from its state at the clicked time.
+    // A member's menu depends on whether it is up, down or paused. Use its state at the time when the action
+    // will take effect, which in a live run is now rather than the clicked time.
     const meant =
       target.kind === 'member'
         ? laneTarget(model, target.member, past || live === undefined ? atNs : live.nowNs)
@@ -268,8 +276,9 @@ export class RunControls {
   }
 
   /**
-   * Returns the targets for submenus: a cluster's machines and clients, or an endpoint's links and the
-   * cluster.
+   * Returns the related targets that a context menu offers as submenus. For the cluster, these are its
+   * machines and clients. For a machine or client, they are its links and the cluster. For a link, there is
+   * only the cluster.
    */
   private otherTargets(target: Target, shape: ReturnType<typeof shapeOf>): Target[] {
     const { model } = this.view.session;
@@ -370,7 +379,10 @@ interface StatusDialog {
   showStatus(message: string): void;
 }
 
-/** Shows the progress and errors of slow tasks, above the lanes or in the open dialog. */
+/**
+ * Shows the progress and errors of slow tasks: in the forks dialog if it is open, otherwise above the
+ * timeline.
+ */
 class WorkStatus {
   private readonly errorElement = h('p', { class: 'work-error', role: 'alert', hidden: true });
   private readonly progressElement = h('p', { role: 'status' });
@@ -386,8 +398,8 @@ class WorkStatus {
   private busy = false;
 
   /**
-   * `otherPlace` returns the dialog that shows the messages while it is open, or null if that dialog has not
-   * been created yet.
+   * `otherPlace` returns a dialog, or null if it has not been created yet. While that dialog is open,
+   * messages appear there instead of above the timeline.
    */
   constructor(otherPlace: () => StatusDialog | null) {
     this.otherPlace = otherPlace;
@@ -437,7 +449,7 @@ class WorkStatus {
   }
 }
 
-// --- The live bar
+// --- The control bar of a live run
 
 interface LiveBarActions {
   /** Opens the action menu. */

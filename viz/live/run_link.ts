@@ -82,7 +82,10 @@ export async function specOfLink(address: URL): Promise<RunSpec | null> {
   return { ...spec, options: { ...spec.options, ...(load === undefined ? {} : { load }) }, faultSchedule };
 }
 
-/** Returns a warning if the run's digest differs from the one in the link, or null. */
+/**
+ * Returns a warning if a link did not reproduce the original run, which shows as a different digest. Returns
+ * null if the digests match or the link has none.
+ */
 export function linkMismatch(address: URL, found: Pick<RunInfo, 'build' | 'digest'>): string | null {
   const params = linkParams(address);
   const expected = params.get('digest') ?? '';
@@ -96,8 +99,9 @@ export function linkMismatch(address: URL, found: Pick<RunInfo, 'build' | 'diges
 }
 
 /**
- * A fault schedule is encoded as the JSON below, then deflated and written in base64url. Each combination of
- * kind and field names (a form) is listed once, and times are deltas.
+ * A fault schedule is encoded as the JSON below, then deflated and written in base64url. The first list holds
+ * the forms: each distinct combination of a fault's kind and field names. The second list has one row per
+ * fault.
  *
  *     [[kind, name, name, ...], ...], [[form index, ns since the previous fault, value, value, ...], ...]
  */
@@ -108,8 +112,8 @@ class PackedListError extends Error {
 }
 
 /**
- * The decoded content of a link's `iv` URL parameter: the run's fault schedule and, optionally, its clients'
- * load.
+ * The decoded content of a link's `iv` URL parameter: the run's fault schedule and, for a shrunk run, the
+ * workload of each client.
  */
 interface PackedList {
   readonly faultSchedule: readonly ScheduledFault[];

@@ -89,8 +89,8 @@ function scenarioText(
   const workload =
     Object.keys(load).length === 0 ? 'mixedRegisters' : literal(load).replace('{ ', '{ ...mixedRegisters, ');
   const fields = { name, description: info.description, clients, durationMs, ...settings };
-  // Replace the random options with this run's outcomes: the generated nemesis injects the faults that were
-  // triggered, and `knobs` holds the values that were drawn.
+  // Replace the options that draw random values with what this run drew. The generated nemesis injects the
+  // faults that were triggered, and `knobs` holds the drawn knob values.
   const options = { ...etcdOptions, members, membersMin: undefined, triggeredFaults: undefined, knobs };
   return [
     'scenario({',
@@ -114,8 +114,8 @@ function reportedGoals(info: RunInfo): string[] {
 }
 
 /**
- * Returns source code for all of the scenario's goals, written so that each is reached exactly if it was
- * reached in this run.
+ * Returns source code for all of the scenario's goals. Goals that this run reached through a predicate get a
+ * predicate that is always true, so the exported test reaches the same goals as this run.
  */
 function reachedGoals(info: RunInfo): string[] {
   return info.sometimes.map(({ goal, reached }) =>

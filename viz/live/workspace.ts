@@ -1,5 +1,6 @@
 /**
- * Holds the loaded run, its forks and the active live run. They persist when the displayed run changes.
+ * Holds the loaded run, its forks, and the live run that is being simulated in the browser, if any. All of
+ * them are kept when the user switches between runs.
  *
  *     the run                      as loaded
  *       crash n2 n3   from 2.1 s   a fork: identical until 2.1 s, then a different fault schedule
@@ -48,7 +49,10 @@ interface ActiveLiveRun {
   readonly parent: number;
 }
 
-/** Whether the run failed and has a fault or an injected bug that could be removed. */
+/**
+ * Whether the viewer can search for the nearest passing run. That requires a failed run with a fault or an
+ * injected bug to remove.
+ */
 export function hasNearest({ verdict, faultSchedule, options }: RunInfo): boolean {
   return !verdict.passed && faultSchedule.length + options.bugs.length > 0;
 }
@@ -63,14 +67,14 @@ const openLive: typeof LiveRun.open = async (...what) =>
 export class Workspace {
   branches: Branches<LoadedRun> | null = null;
   underway: ActiveLiveRun | null = null;
-  /** A warning that the displayed run differs from the one that its link was made from, or null. */
+  /** A warning that a shared link did not reproduce the original run, or null. */
   mismatch: string | null = null;
   /** Whether the run came from a local file, so that the URL does not identify it. */
   isDropped = false;
   private readonly host: WorkspaceHost;
   /**
-   * The number of calls to `leave`. `start` compares it before and after its awaits, to detect that the user
-   * navigated away.
+   * The number of calls to `leave`. `start` reads it before and after its asynchronous work, to detect that
+   * the user navigated away in between.
    */
   private left = 0;
   private entries: readonly CatalogueEntry[] | null = null;
@@ -110,7 +114,7 @@ export class Workspace {
     this.leave();
     const { left } = this;
     const live = await openLive(spec, null, toNs);
-    // Wait only for etcd: other systems may never have a leader.
+    // Wait for a leader only if the run has etcd members. Other systems may never have one.
     if (toLeader && live.model.members.length > 0)
       await live.until((model) => leaderOf(model) !== null, electionNsMax);
     // The user may have navigated away in the meantime.
@@ -119,7 +123,10 @@ export class Workspace {
     return live.model;
   }
 
-  /** Returns the reason why the displayed run cannot be changed, or null if it can. */
+  /**
+   * Returns the reason why the user cannot fork the displayed run or inject faults into it, or null if both
+   * are possible.
+   */
   async whyNot(): Promise<string | null> {
     const names = (await this.catalogue()).map(({ name }) => name);
     const { branches } = this;
@@ -191,7 +198,7 @@ export class Workspace {
     await this.present(this.branches.show(branch.id).run);
   }
 
-  /** Forks the displayed run without the fault at index `at`, and shows the fork. */
+  /** Forks the displayed run without the fault at index `at` of its fault schedule, and shows the fork. */
   async leaveOut(at: number, name: string): Promise<void> {
     const { branches } = this;
     if (branches === null) return;
@@ -205,8 +212,8 @@ export class Workspace {
 
   /**
    * Finds the most similar passing run, by removing faults or injected bugs from the displayed run (see
-   * viz/worker/requests.ts). Adds it to the fork tree without displaying it. Throws if there is none or
-   * `stop` aborts.
+   * viz/worker/requests.ts). Adds that run to the fork tree without displaying it. Throws if no such run
+   * exists or `stop` is aborted.
    */
   async nearestPassing(
     nameOf: (without: number) => string,
@@ -254,11 +261,11 @@ async function loaded(bytes: Uint8Array): Promise<LoadedRun> {
 /** A node of the fork tree. */
 export interface Branch<Run> {
   readonly id: number;
-  /** Unique within the tree. */
+  /** The run's display name. It is unique within the tree. */
   readonly name: string;
   /** The parent's id, or -1 for the root. */
   readonly parent: number;
-  /** The time of the fork, or 0 for the root. */
+  /** The virtual time at which this run was forked from its parent, or 0 for the root. */
   readonly atNs: number;
   readonly run: Run;
 }

@@ -43,7 +43,10 @@ function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   return trace;
 }
 
-/** The destination is the first argument of all three kinds of send event. */
+/**
+ * The position of the destination lane among a send event's arguments. It is the same for `send`,
+ * `requestSend` and `responseSend`.
+ */
 const sendTo = argument('send', 'to');
 
 /**

@@ -13,7 +13,10 @@ import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
 import type { TraceView } from './trace.ts';
 
-/** The lives (process incarnations) of all lanes, and the links between them. */
+/**
+ * The lives of all lanes, and the causal links between them. A life is one incarnation of a process, from
+ * boot to stop.
+ */
 export interface CausalOrder {
   /**
    * The life (process incarnation) that each event belongs to. Each event on the fault lane counts as a
@@ -25,8 +28,8 @@ export interface CausalOrder {
   /** The first event of each life (process incarnation). */
   readonly starts: Int32Array;
   /**
-   * For each life (process incarnation), the event before the restart on which it causally depends, such as
-   * the last durable write. -1 if there is none.
+   * For each life (process incarnation), the event from before its boot on which it causally depends, such as
+   * the previous life's last durable write. -1 if there is none.
    */
   readonly links: Int32Array;
 }
@@ -49,13 +52,13 @@ interface Disk {
   readonly syncing: Map<number, number>;
 }
 
-/** One lane's state during the pass over the trace. */
+/** The state of one lane (machine or client) while `Walk` scans the trace. */
 interface Walker {
   life: number;
   disk: Disk;
   /**
-   * The event on which the process will causally depend after its next restart, or -1 for none. It is -2
-   * (`goesOn`) while the process is still running.
+   * While the process is down: the event on which its next incarnation will causally depend, or -1 for none.
+   * While the process is running: `goesOn` (-2).
    */
   next: number;
 }
@@ -149,7 +152,7 @@ class Walk {
 
   private crash(walker: Walker, event: number): void {
     const { disk } = walker;
-    // Unsynced sectors that reached the disk before the crash also survive.
+    // If any unsynced sector survived the crash, treat all writes so far as durable.
     if (this.trace.arg(event, keptSectors) > 0) disk.durable = Math.max(disk.durable, disk.written);
     disk.written = disk.durable;
     this.end(walker, disk.durable);
@@ -196,7 +199,10 @@ export function causalOrder(trace: TraceView, memberLanes: readonly number[]): C
  */
 export interface Cone {
   readonly event: number;
-  /** The maximum number of message hops, or Infinity. */
+  /**
+   * The cone includes only events that are at most this many messages away from `event`. Infinity means no
+   * limit.
+   */
   readonly hopsMax: number;
   /** For each life, its last event in the causal past (which includes `event`), or -1. */
   readonly pastEnds: Int32Array;
@@ -256,8 +262,8 @@ function wholeFuture({ causes, length }: TraceView, order: CausalOrder, event: n
 }
 
 /**
- * Like `wholePast`, but includes only events at most `hopsMax` messages away. It keeps a separate array of
- * cutoffs for each number of hops.
+ * Like `wholePast`, but includes only events at most `hopsMax` messages away. It keeps one array of results
+ * for each number of hops from 0 to `hopsMax`.
  */
 function nearPast(trace: TraceView, order: CausalOrder, event: number, hopsMax: number): Int32Array {
   const { causes } = trace;
@@ -307,7 +313,7 @@ function nearFuture(trace: TraceView, order: CausalOrder, event: number, hopsMax
   for (const first of rows) first[lifeOfEvent[event] as number] = event;
   for (let at = event + 1; at < length; at++) {
     const life = lifeOfEvent[at] as number;
-    // The event is already reachable in zero hops, which cannot be improved.
+    // Skip an event that is already reachable in zero message hops, because no shorter path exists.
     if ((least[life] as number) <= at) continue;
     const cause = causes[at] as number;
     if (cause >= event) lower(cause, life, at);
@@ -329,7 +335,10 @@ export function isInside(order: CausalOrder, cone: Cone, event: number): boolean
   return isPast(order, cone, event) || isFuture(order, cone, event);
 }
 
-/** The numbers of events and lanes on each side of a cone. The cone's own event is not counted. */
+/**
+ * The numbers of events and lanes in an event's causal past and causal future. The event counts exclude the
+ * event itself.
+ */
 interface ConeCounts {
   readonly past: number;
   readonly future: number;
@@ -360,7 +369,7 @@ export function countCone(trace: TraceView, order: CausalOrder, cone: Cone): Con
   };
 }
 
-/** A cone, prepared for drawing. */
+/** An event's causal cone (its causal past and future), prepared for drawing. */
 export interface ShownCone {
   readonly order: CausalOrder;
   readonly cone: Cone;
@@ -410,7 +419,7 @@ function outsideOf(model: RunModel, order: CausalOrder, cone: Cone): ReadonlyMap
   const nextStart = startsAfter(order, model.durationNs, timesNs);
   for (let life = 0; life < starts.length; life++) {
     const lane = laneOfLife[life] as number;
-    // Flags on the fault lane are dimmed individually.
+    // Skip the fault lane, whose flags are dimmed individually instead of by time range.
     if (lane === 0) continue;
     if (!outside.has(lane)) outside.set(lane, []);
     const past = cone.pastEnds[life] as number;
@@ -425,7 +434,10 @@ function outsideOf(model: RunModel, order: CausalOrder, cone: Cone): ReadonlyMap
   return outside;
 }
 
-/** Returns, for each life, the start time of the next life on its lane, or the end of the run. */
+/**
+ * Returns, for each life (process incarnation), the time at which the next life on the same lane starts. For
+ * a lane's last life, it returns the end of the run.
+ */
 function startsAfter(
   { laneOfLife, starts }: CausalOrder,
   durationNs: number,

@@ -170,7 +170,10 @@ export function describeOperationById(model: RunModel, id: number): string {
   return `${describeRequestAndResult(model, operation)}${illegal}`;
 }
 
-/** Describes an operation's request and result, without any violation. */
+/**
+ * Describes an operation's request and result. Unlike `describeOperationById`, it does not mention a
+ * violation that the operation caused.
+ */
 export function describeRequestAndResult(model: RunModel, operation: Operation): string {
   const took = formatShortDuration(operation.endNs - operation.startNs);
   const outcome = isSuccessfulGet(operation) ? ` ${operation.result}` : `: ${translated(operation.result)}`;
@@ -212,7 +215,7 @@ function describePartition(model: RunModel, lane: number, atNs: number): string 
 }
 
 const lanes = new Set(['from', 'to']);
-/** The fields of a fault that hold an endpoint or a list of endpoints. */
+/** The fields of a fault that hold one or more machine or client numbers. They are displayed as names. */
 const endpoints = new Set(['from', 'to', 'member', 'members', 'machine', 'machines']);
 const members = new Set(['leader', 'votedFor']);
 

@@ -124,7 +124,8 @@ export function decodeFreelistPage(bytes: Uint8Array, pageId: number): number[] 
   const start = short === countFollows ? pageHeaderBytes + 8 : pageHeaderBytes;
   const count = short === countFollows ? readUint64(bytes, pageHeaderBytes) : short;
   if (start + 8 * count > bytes.length) {
-    throw new BackendError('corruptPage', pageId, `${count} page numbers`, `${bytes.length} bytes`);
+    const expected = `${start + 8 * count} bytes for a freelist of ${count} page ids`;
+    throw new BackendError('corruptPage', pageId, expected, `${bytes.length} bytes`);
   }
   return Array.from({ length: count }, (_, i) => readUint64(bytes, start + 8 * i));
 }

@@ -84,7 +84,10 @@ export function anyRequest(random: RandomStream, options: AnyRequestOptions = {}
   return { kind, path: everyRpc[kind].grpcPath, bytes: generate(random, kind, options).bytes };
 }
 
-/** Generates a request's bytes. `read` is the decoded request if it had to be decoded for validation. */
+/**
+ * Generates a request's bytes. A friendly unary request is drawn again until it passes validation, and its
+ * decoded form is returned as `read`. For any other request, `read` is null.
+ */
 function generate(
   random: RandomStream,
   kind: AnyKind,
@@ -128,8 +131,8 @@ function readable<Request>(draw: () => Request): Request {
 }
 
 /**
- * Returns the data of the log entry that a member would propose for a request, or null if this kind of
- * request is not proposed as is. `id` is the proposal id.
+ * Returns the data of the log entry that a member would propose for a request. Returns null for request kinds
+ * that are not copied unchanged into the log. `id` is the proposal id.
  */
 export function entryOf({ kind, bytes }: AnyRequest, id: number): Uint8Array | null {
   if (!Object.hasOwn(raftFields, kind)) return null;
@@ -139,7 +142,7 @@ export function entryOf({ kind, bytes }: AnyRequest, id: number): Uint8Array | n
   return writer.finish();
 }
 
-// --- value pools
+// --- Values from which request fields are drawn
 
 const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map(fromText);
 const texts = (...names: string[]): readonly ByteString[] => names.map(fromText);
@@ -148,7 +151,10 @@ const roles = texts('root', 'r1', 'r2');
 
 const rangeEnds = [emptyByteString, ...texts('b', 'c', 'd', 'e', 'f', 'g')];
 
-/** Friendly byte strings by field name. A `Message.field` entry takes precedence over a `field` entry. */
+/**
+ * The byte strings that friendly (valid) requests use, by field name. A `Message.field` entry takes
+ * precedence over a `field` entry.
+ */
 const friendlyBytes: Readonly<Record<string, readonly ByteString[]>> = {
   key: keys,
   // A single key, the end of a range of pool keys, or all keys from `key` on.
@@ -163,7 +169,7 @@ const friendlyBytes: Readonly<Record<string, readonly ByteString[]>> = {
   'AuthRoleGrantPermissionRequest.name': roles,
   password: texts('secret', 'other'),
   peerURLs: texts('http://n4:2380', 'http://n5:2380'),
-  // Only members set this field.
+  // Left empty, because only members set this field, never clients.
   hashedPassword: [emptyByteString],
 };
 
@@ -185,7 +191,7 @@ const edgeCaseNumbers: readonly bigint[] = [0n, 1n, 31n, 32n, 53n, 63n].flatMap(
   return [end - 1n, end, end + 1n, -end, -end - 1n].map((each) => BigInt.asIntN(64, each));
 });
 
-/** The maximum nesting depth of txns in friendly and hostile requests. `nestedTxn` goes deeper. */
+/** The maximum nesting depth of txns in friendly and hostile requests. `nestedTxn` ignores these limits. */
 const friendlyDepth = 2;
 const hostileDepth = 6;
 
@@ -331,8 +337,8 @@ class MessageGenerator {
     if (name === 'lease' || (name === 'ID' && message.startsWith('Lease'))) return random.pick(leases);
     if (name === 'ID' || name === 'memberID' || name === 'targetID') return random.pick(members);
     if (name === 'TTL') return BigInt(random.between(1, 30));
-    // Compact at any revision between the last compaction and the current revision, so that some history
-    // usually remains.
+    // Compact at a revision between the last compaction and one past the current revision, so that some
+    // history usually remains.
     if (message === 'CompactionRequest') return BigInt(random.between(compacted, revision + 1));
     if (name.endsWith('revision')) {
       const near = random.pick([compacted, revision, revision]) + random.between(-3, 2);

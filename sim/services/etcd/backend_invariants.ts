@@ -62,7 +62,10 @@ type ReportViolation = (
 /** A member's state as a list of strings, one per lease, user, role or alarm. */
 type Inventory = readonly string[];
 
-/** By log index: the inventory of the first member that was audited at that index. */
+/**
+ * For each log index: the first member that was audited at that index, and its state. Members that are
+ * audited later at the same index must match it.
+ */
 type InventoriesByIndex = Map<number, { readonly member: number; readonly held: Inventory }>;
 
 /** The user that a token was issued to, and that user's password hash at the time. */
@@ -153,8 +156,8 @@ export class Audit {
   }
 
   /**
-   * Checks the result of a membership change against an independent model. Comparing members is not enough,
-   * because they would all share the same bug.
+   * Checks the result of a membership change against an independent model (`applyChange`). Comparing the
+   * members with each other is not enough, because they all run the same code and would share any bug.
    */
   onChange(
     member: number,
@@ -270,7 +273,10 @@ export class Audit {
       );
   }
 
-  /** Runs all audits. The member must have applied all committed entries. */
+  /**
+   * Runs `check`, and then the expensive audits that read all keys and pages. The member must have applied
+   * all committed entries.
+   */
   checkAll(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
     if (member.state === null) return;
     const { lessor, store, backend } = member.state;
@@ -336,8 +342,8 @@ export class Audit {
 type MemberEntry = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
 
 /**
- * Returns the members after a change. The change is ignored if it would leave no voter, too many learners, or
- * a duplicate id or URL (etcd: ValidateConfigurationChange).
+ * Returns the member list after a membership change. The change is ignored if it would leave no voter, too
+ * many learners, or a duplicate id or URL (etcd: ValidateConfigurationChange).
  */
 function applyChange(
   before: readonly MemberEntry[],
@@ -527,7 +533,10 @@ function changesIn(backend: Backend, withDeletes = false): Revision[] {
   return changes;
 }
 
-/** Checks the backend's pages. A leaked reader prevents all pages freed after it from being reused. */
+/**
+ * Checks that the backend's pages are consistent and that no read transaction was left open. An open read
+ * transaction would prevent freed pages from being reused.
+ */
 function findBackendProblem(backend: Backend): MessageField | null {
   if (backend.openReaders > 0) return msg('audit/leaked-reader', 'a read transaction was never ended');
   if (backend.waitingCommits > 1)

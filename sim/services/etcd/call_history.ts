@@ -1,7 +1,10 @@
 /**
- * Records the calls and watches of a run's clients, as requests and responses of etcd's API. Checkers read
- * them as a history of the whole store (`etcdHistoryOf`), and as one register per key that is only written by
- * single-key operations (`registersOf`). They also appear in the trace.
+ * Records the calls and watches of a run's clients, as requests and responses of etcd's API. The calls also
+ * appear in the trace. Checkers read them in two forms:
+ *
+ * - `etcdHistoryOf` returns a history of the whole store.
+ * - `registersOf` treats each key as a separate register. It covers only keys that are written by single-key
+ *   operations alone.
  */
 import { errors } from '../../../core/api/errors.ts';
 import type { Compare, PutRequest } from '../../../core/api/kv.ts';
@@ -159,9 +162,9 @@ export class CallHistory {
   }
 
   /**
-   * Saves memory by replacing this history's completed calls and watch responses with the equal objects in
-   * `further`. `further` must be the history of another execution of the same run that has advanced at least
-   * as far.
+   * Saves memory when the same run is executed twice, by making both histories point to the same objects for
+   * completed calls and watch responses. `further` is the other execution's history. It must have advanced at
+   * least as far as this history.
    */
   shareWith(further: CallHistory): void {
     const { calls, watches } = this;
@@ -194,7 +197,7 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
   }
 }
 
-// --- recording
+// --- Recording a client's calls and watches
 
 /** A pending call. */
 interface PendingCall {
@@ -254,11 +257,11 @@ export class CallRecorder implements ClientObserver {
   private readonly keepers = new Map<KeeperId, number>();
   /**
    * For each active lease keep-alive loop: its last successful renewal, and the time until which that renewal
-   * holds the lease.
+   * keeps the lease alive.
    */
   private readonly kept = new Map<KeeperId, { readonly open: PendingCall; readonly untilNs: number }>();
   private ownProcess = 0;
-  /** When the client library last refreshed its token. Infinity during a refresh. */
+  /** When the client library's last attempt to refresh its auth token ended. Infinity during a refresh. */
   private signedInNs = -Infinity;
   /** The lease renewal whose response is being handled. */
   private renewed: {
@@ -267,7 +270,10 @@ export class CallRecorder implements ClientObserver {
     readonly ttlSeconds: number;
   } | null = null;
 
-  /** `number` is the client's number in the run, and `process` its logical process in the history. */
+  /**
+   * `number` is the client's number in the run. `process` is the logical process under which the history
+   * records the script's first call.
+   */
   constructor(world: World, history: CallHistory, number: number, process: number) {
     this.world = world;
     this.history = history;
@@ -300,7 +306,7 @@ export class CallRecorder implements ClientObserver {
     return this.open.get(call) ?? { operation: 0, invokeEvent: -1 };
   }
 
-  // --- calls
+  // --- Recording calls
 
   onInvoke(id: CallId, request: ClientRequest, by: Caller, options: CallOptions): void {
     const isText = by.kind === 'script' && this.isText;
@@ -380,8 +386,9 @@ export class CallRecorder implements ClientObserver {
   }
 
   /**
-   * Adds a call to the history and returns its record, or null if no checker covers the request. `keep` lists
-   * the record's fields explicitly because, with a spread, V8 would give each record its own hidden class.
+   * Adds a call to the history and returns its record, or null if no checker covers the request. The helper
+   * `keep` lists the record's fields explicitly because, with a spread, V8 would give each record its own
+   * hidden class.
    */
   private record(start: CallStart, request: ClientRequest, isText: boolean): PendingCall['record'] {
     if (isCheckedRequest(request)) return this.keep(this.history.calls, start, request, isText);
@@ -470,7 +477,7 @@ export class CallRecorder implements ClientObserver {
     trace.add(Kind.return, this.endpoint, invokeEvent, operation, status, revision, trace.string(text));
   }
 
-  // --- watches
+  // --- Recording watches
 
   onWatch(id: WatchId, request: WatchOptions): void {
     const record: RecordedWatch = {
@@ -542,7 +549,7 @@ export class CallRecorder implements ClientObserver {
   }
 }
 
-// --- trace texts
+// --- Formatting calls and watch responses for the trace
 
 function invocationJson(request: ClientRequest): Readonly<Record<string, unknown>> {
   if (!isCheckedRequest(request))
@@ -587,7 +594,9 @@ function toWatchResult({
   return events.length === 0 ? { kind: 'progress', revision } : { kind: 'events', revision, events };
 }
 
-/** Returns the first revision that a watch has requested but not yet received. */
+/**
+ * Returns the revision from which a watch must resume after a reconnect, given the responses received so far.
+ */
 function nextRevisionOf({ request, responses }: RecordedWatch): number {
   let next = request.start_revision ?? 0;
   for (const { response } of responses) {
@@ -613,7 +622,7 @@ function toWatchedChange({ type, kv: { key, value, mod_revision: revision } }: W
     : { type: 'delete', key: toText(key), revision };
 }
 
-// --- string methods
+// --- The client's single-key methods that take and return strings
 
 /**
  * Builds the etcd requests behind the workload client's string methods: `get`, `put`, `delete` and
@@ -685,7 +694,7 @@ function pairJson({ key, value }: PutRequest): { readonly key: string; readonly 
   return { key: toText(key), value: toText(value ?? emptyByteString) };
 }
 
-// --- conversion for checkers
+// --- Converting the history for the checkers
 
 export function etcdHistoryOf(history: CallHistory): EtcdHistory {
   const { calls, watches } = history;
@@ -737,7 +746,8 @@ function authOutcomeOf({ request, outcome }: RecordedCall<ClientRequest>): AuthO
   if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
   if (outcome.status === 'ok') return { status: 'ok', output: outcome.response };
   const error = outcome.error === null ? null : authRefusalOf(outcome.message);
-  // A call whose token refresh failed was never sent. Its error belongs to the authentication request.
+  // If the client's token refresh failed, the call was never sent. The error then comes from the authenticate
+  // request and says nothing about this call.
   const isOfSignIn =
     request.kind !== 'authenticate' && (error === 'authFailed' || error === 'noPasswordUser');
   return error === null || isOfSignIn ? { status: 'fail' } : { status: 'ok', output: error };
@@ -762,15 +772,16 @@ function outcomeOf({ request, outcome }: RecordedCall): EtcdOperation['outcome']
 }
 
 /**
- * Returns the single-key operations that can be checked key by key: those on keys that no other kind of
- * operation writes.
+ * Returns the single-key operations, for checking each key as a separate register. A key is left out if
+ * another kind of operation, such as a range delete or a multi-key txn, may have written it.
  */
 export function registersOf({ calls }: CallHistory): KvOperation[] {
   const registers: KvOperation[] = [];
   const written = new Set<string>();
   const ranges: { readonly key: ByteString; readonly range_end?: ByteString }[] = [];
   /**
-   * Collects the keys that a request writes. This includes keys with a lease, because expiry writes them too.
+   * Collects the keys that a request may write, so that they are left out. A put with a lease also gets here,
+   * because the lease's expiry can delete its key.
    */
   const addWrites = (request: EtcdRequest): void => {
     if (request.kind === 'put') written.add(toText(request.put.key));

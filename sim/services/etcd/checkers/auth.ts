@@ -5,9 +5,10 @@
  *     client 1   grants role r to user u                  |----|
  *     client 2   as u: put(a, 1): permission denied                  |----|      <- violation: r may write a
  *
- * The model tracks the permissions. It covers auth changes and queries, authentication, and every key read
- * and write while auth may be enabled. It does not track keys. A put with a lease needs permission for all of
- * the lease's keys, so only its success is checked.
+ * The model tracks users, roles and permissions, but not keys. It covers auth changes and queries,
+ * authentication, and every key read and write while auth may be enabled. A put with a lease also needs
+ * permission for the lease's other keys, which the model does not know. So the model accepts any rejection of
+ * such a put.
  */
 import type { Permission } from '../../../../core/api/auth.ts';
 import { type ErrorName, errors } from '../../../../core/api/errors.ts';
@@ -46,7 +47,10 @@ export function isAboutAuth(request: ClientRequest): request is AuthRequest | Si
   return request.kind === 'authenticate' || isAuthRequest(request);
 }
 
-/** The errors that reveal auth state. Others, such as an expired token, are ignored. */
+/**
+ * The errors that reveal the state of users, roles or permissions. Other errors, such as an expired token,
+ * are ignored.
+ */
 const refusals = [
   ...(['rootUserNotExist', 'rootRoleNotExist', 'authNotEnabled', 'invalidAuthManagement'] as const),
   ...([
@@ -70,7 +74,7 @@ export function authRefusalOf(message: string): Refusal | null {
   return refusalsByText.get(message) ?? null;
 }
 
-// --- the model
+// --- The model of users, roles and permissions
 
 interface User {
   /** Null for a user without a password, who cannot authenticate with one. */
@@ -155,8 +159,8 @@ function isRead({ kind }: AuthRequest | SignIn): boolean {
 }
 
 /**
- * Returns the error for a request that grants a permission on an empty key range, or null for any other
- * request. etcd rejects such a grant regardless of the caller.
+ * Returns the error for a request that grants a permission with an empty key or an empty key range, or null
+ * for any other request. etcd rejects such a grant regardless of the caller.
  */
 function malformed(request: AuthInput['request']): Refusal | null {
   const perm = request.kind === 'role_grant_permission' ? request.role_grant_permission.perm : undefined;
@@ -408,7 +412,10 @@ function addNeeds(request: RequestOp, needs: Needs): Needs {
   return needs;
 }
 
-/** Whether the response is correct: success for a permitted user, an error otherwise. */
+/**
+ * Whether the response to a key read or write agrees with the permissions: success if the user is permitted,
+ * otherwise an error.
+ */
 function mayDo(
   state: AuthState,
   name: ByteString | null,
@@ -423,7 +430,7 @@ function mayDo(
   if (name === null) return output === 'userEmpty';
   const user = state.users.get(name);
   if (isRoot(user)) return isDone;
-  // etcd's permission check is inconsistent for empty ranges.
+  // Accept any response for an empty key range, because etcd's permission check is inconsistent there.
   const isOdd = all.some(({ low, high }) => high !== null && high <= low);
   if (isOdd || (!needs.isAll && !isDone)) return true;
   const permissions = (user?.roles ?? []).flatMap((role) => state.roles.get(role) ?? []);
@@ -450,7 +457,7 @@ function isCovered(
   }
 }
 
-// --- the check
+// --- Checking a history against the model
 
 export const authGuarantee = {
   id: 'auth/linearizability',
@@ -458,7 +465,10 @@ export const authGuarantee = {
     'Each user can read and write exactly what their roles allow at that moment; all responses about users, roles and permissions fit one order of changes (etcd, role-based access control).',
 } as const satisfies Property;
 
-/** If the search runs out of steps, it is retried on the first half of the history, up to this many times. */
+/**
+ * If the linearizability check exceeds its step budget, it is retried on the first half of the history, up to
+ * this many times.
+ */
 const halvingsMax = 6;
 const stepsMax = 50_000;
 

@@ -31,7 +31,10 @@ interface HistoryChecker {
   readonly guarantees: Readonly<Record<string, Property>>;
   /** Whether the history contains anything that this checker applies to. */
   readonly concerns: (history: EtcdHistory) => boolean;
-  /** `changes` comes from the store check's linearization. It is null if none was found. */
+  /**
+   * Runs the checker. `changes` lists the store's changes at each revision, as reconstructed by the store's
+   * linearizability check. It is null if that check found no linearization.
+   */
   readonly check: (
     history: EtcdHistory,
     changes: Changes | null,

@@ -20,8 +20,9 @@ interface LeaseOptions {
   /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
   readonly clockErrorNs?: number;
   /**
-   * A fixed extra allowance for an expiry. Default: Infinity, so that a deadline applies only where responses
-   * prove that one leader was active.
+   * How long a lease may still exist after its TTL has run out, in nanoseconds. The default is Infinity. Late
+   * expiry is then reported only if responses prove that one leader was active long enough to expire the
+   * lease.
    */
   readonly graceNs?: number;
   /**
@@ -93,7 +94,7 @@ function early(
     if (returned === null || ends.some((end) => end.callNs <= returned)) continue;
     for (const { operation, forNs } of holds) {
       if (!returnedBefore(operation, found)) continue;
-      // The member started the TTL no earlier than the call.
+      // The TTL started no earlier than the call of the grant or renewal.
       const until = operation.callNs + leastNs(forNs);
       if (returned >= until) continue;
       const isGrant = operation.input.kind === 'lease_grant';

@@ -97,12 +97,15 @@ export function checkSessions(
 }
 
 interface Session {
-  /** The completed read and write with the highest revisions. */
+  /**
+   * The session's completed read with the highest revision, and its completed write with the highest
+   * revision.
+   */
   read: EtcdOperation | null;
   write: EtcdOperation | null;
   /**
-   * The session's operations that may still be in flight. Each becomes `read` or `write` only once a later
-   * operation is called after its return.
+   * The session's operations that may still be in flight. An operation is considered for `read` or `write`
+   * only when the session calls another operation after it has returned.
    */
   open: readonly EtcdOperation[];
 }

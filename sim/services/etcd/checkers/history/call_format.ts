@@ -115,7 +115,7 @@ export function responseText(request: EtcdRequest, response: EtcdResponse): stri
   }
 }
 
-// --- in a trace
+// --- Formatting for the trace
 
 /**
  * Formats a request in command syntax: `put x = 5 with lease 7`, `range a..b at revision 4`, `txn if 1 hold:

@@ -72,12 +72,15 @@ export function kindText({ kind }: EtcdRequest | EtcdResponse): string {
   return kind === 'error' ? kind : kindNames[kind];
 }
 
-/** Returns a field to spread into an object, or null to omit it. */
+/**
+ * Returns `{ [name]: value }` for spreading into an object. If `nothing` is true, returns null, so that the
+ * field is omitted.
+ */
 function unless<Value>(nothing: boolean, name: string, value: Value): Readonly<Record<string, Value>> | null {
   return nothing ? null : { [name]: value };
 }
 
-// --- writing
+// --- Writing JSON
 
 export type Json = Readonly<Record<string, unknown>>;
 
@@ -201,7 +204,7 @@ function resultJson(request: EtcdRequest | undefined, response: EtcdResponse): J
   switch (response.kind) {
     case 'range': {
       const { kvs, count, more } = response.range;
-      // Omit `more` if the range returned every key.
+      // Omit `more` if it is unknown, or if the response contains every key in the range.
       const isPlain = more === undefined || (!more && kvs.length === count);
       return {
         kind: 'range',
@@ -262,7 +265,7 @@ function pairJson({ key, value, mod_revision, create_revision, version, lease }:
   };
 }
 
-// --- reading
+// --- Reading JSON
 
 // The allowed fields of each kind of object.
 const putFlags = ['prevKv', 'ignoreValue', 'ignoreLease'];
@@ -310,7 +313,7 @@ export function readRequest(fields: Fields): EtcdRequest {
     case 'leaseGrant': {
       fields.refuseOthers(['kind', 'lease', 'ttl']);
       const ID = leaseOf(fields, 'lease');
-      // Not every recorder logs the TTL.
+      // The TTL is optional, because some tools that record histories do not log it.
       const grant = fields.has('ttl') ? { ID, TTL: fields.integer('ttl') } : { ID };
       return { kind: 'lease_grant', lease_grant: grant as LeaseGrantRequest };
     }
@@ -528,8 +531,8 @@ function readHeader(fields: Fields): Header | null {
 }
 
 /**
- * Reads a put's previous pair. In JSON it is null if there was none, and omitted if it was not requested or
- * is unknown.
+ * Reads the key-value pair that a put replaced. In JSON, `prevKv` is null if the key did not exist. It is
+ * omitted if the pair was not requested or is unknown.
  */
 function readFound(fields: Fields, request: EtcdRequest | undefined): { readonly prev_kv?: Pair | null } {
   const prev_kv = readBefore(fields, request?.kind === 'put' && request.put.prev_kv);
@@ -611,7 +614,7 @@ export function readWatchRequest(fields: Fields): WatchCreateRequest {
 
 const watchResponseKinds: readonly WatchResponseKind[] = ['created', 'events', 'progress', 'canceled'];
 
-/** Reads one response of the watch that the request created. */
+/** Reads one watch response. The second argument is the request that created the watch. */
 export function readWatchResponse(fields: Fields, { prev_kv }: WatchCreateRequest): ReceivedResponse {
   fields.refuseOthers(['kind', 'revision', 'at', 'events', 'compactRevision', 'fragment']);
   const [ns, sequence] = fields.timestamp('at');

@@ -44,7 +44,7 @@ export type SignIn = Extract<ClientRequest, { readonly kind: 'authenticate' }>;
 export interface AuthInput {
   /** The user that the client authenticated as, or null. */
   readonly user: ByteString | null;
-  /** The password that it used. Absent if not recorded. */
+  /** The password that the client authenticated with. Absent if not recorded. */
   readonly password?: ByteString;
   readonly request: AuthRequest | SignIn | RequestOp;
 }
@@ -115,7 +115,7 @@ export type KeyValue = RangeResponse['kvs'][number];
 export type LeaseId = KeyValue['lease'];
 export const noLease: LeaseId = 0n;
 
-/** A key-value pair. Unknown metadata is absent. */
+/** A key-value pair. Its revisions, version and lease are absent if the history did not record them. */
 export type Pair = Pick<KeyValue, 'key' | 'value'> & Partial<KeyValue>;
 
 export interface Header {
@@ -201,8 +201,8 @@ export function revisionOf(response: EtcdResponse | SuccessResponse): number | u
 }
 
 /**
- * Returns the pair before a put or a watch event: null if there was none, undefined if it was not requested
- * or is unknown.
+ * Returns a key's key-value pair as it was before a put or a watch event. Returns null if the key did not
+ * exist, and undefined if the pair was not requested or is unknown.
  */
 export function pairBefore(
   { prev_kv }: Pick<WatchEvent, 'prev_kv'>,
@@ -220,7 +220,10 @@ export function foundByDelete(
   return isRequested !== true && prev_kvs?.length === 0 ? undefined : prev_kvs;
 }
 
-/** The lease that a grant made, if that is known. */
+/**
+ * Returns the id of the lease that a grant creates, from the response or else from the request. Returns null
+ * if the id is unknown or the operation is not a grant.
+ */
 export function grantedLease({ input, outcome }: EtcdOperation): LeaseId | null {
   if (input.kind !== 'lease_grant') return null;
   const isKnown = outcome.status === 'ok' && outcome.output.kind === 'lease_grant';
@@ -285,7 +288,7 @@ export interface WatchRecord {
   readonly responses: readonly ReceivedResponse[];
 }
 
-/** A response, and when it came. */
+/** A watch response, and when the client received it. */
 export interface ReceivedResponse {
   readonly ns: number;
   readonly sequence: number;
@@ -321,7 +324,10 @@ export function watchResponseKind({ created, canceled, events }: WatchResponse):
   return events?.length === 0 ? 'progress' : 'events';
 }
 
-/** A watch's start revision. 0 means the next change, and so does a negative value. */
+/**
+ * Returns a watch's start revision. 0 means that the watch starts with the store's next change. A negative
+ * revision is treated as 0.
+ */
 export function startRevisionOf({ start_revision = 0 }: WatchCreateRequest): number {
   return Math.max(0, start_revision);
 }
@@ -399,7 +405,8 @@ export function isInKeyOrder(request: RangeRequest): boolean {
 // --- compares
 
 /**
- * The mod revision that a compare requires of a single key (0 for an absent key). -1 for any other compare.
+ * If a compare requires a single key to have an exact mod revision, returns that revision. Returns 0 if it
+ * requires the key to be absent, and -1 for any other compare.
  */
 export function expectedMod(compare: Compare): number {
   if (compare.result !== 'EQUAL' || !isOneKey(compare.range_end)) return -1;

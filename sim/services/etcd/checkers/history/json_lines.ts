@@ -88,7 +88,7 @@ export function readJsonLines(
 ): Omit<EtcdHistory, 'operations'> {
   const watches: WatchRecord[] = [];
   const persisted: PersistedEntry[] = [];
-  /** The line of each operation, indexed by id. */
+  /** The line number of each operation, indexed by operation id. Used to report duplicate ids. */
   const seen: number[] = [];
   let clocks: ClockBound | null = null;
   let isFirst = true;

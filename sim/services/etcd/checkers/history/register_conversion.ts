@@ -67,8 +67,8 @@ function toResponse({ key }: KvInput, output: KvOutput): EtcdResponse {
 const noText = '\ufffd';
 
 /**
- * The inverse of `toEtcdOperation`. Returns null if the request or response involves more than one key, or if
- * a key or value is not valid UTF-8.
+ * The inverse of `toEtcdOperation`. Returns null unless the operation is a plain get, put, delete or
+ * compare-and-swap of one key. Also returns null if a key or value in the request is not valid UTF-8.
  */
 export function toKvOperation(operation: EtcdOperation): KvOperation | null {
   const { outcome } = operation;
@@ -87,7 +87,10 @@ function isOfText(input: KvInput): boolean {
   return !input.value.includes(noText) && !('value' in expected && expected.value?.includes(noText) === true);
 }
 
-/** Converts a request to a register input, or returns null if it is not one. */
+/**
+ * Converts a request to a register operation: a plain get, put, delete or compare-and-swap of one key.
+ * Returns null for any other request.
+ */
 function registerInput(request: EtcdRequest): KvInput | null {
   switch (request.kind) {
     case 'put': {

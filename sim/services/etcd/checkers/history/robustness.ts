@@ -151,7 +151,7 @@ function readValue(fields: Fields): ByteString {
   return fields.has('Value') ? fromText(fields.text('Value')) : emptyByteString;
 }
 
-/** Returns null if the outcome is unknown. */
+/** Reads an operation's response. Returns null if the outcome is unknown. */
 function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
   const given = (name: string): string => (output.has(name) ? output.text(name) : '');
   if (given('Error') !== '') return null;

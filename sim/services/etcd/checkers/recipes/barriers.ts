@@ -83,7 +83,10 @@ export function checkBarrier(passages: readonly Passage[], count: number): Recip
   });
 }
 
-/** A client closed a gate (call to return) and started to reopen it at `releasedNs` (null if never). */
+/**
+ * One closing of a gate. The call and return times are those of the close operation. `releasedNs` is when the
+ * client started to reopen the gate, or null if it never did.
+ */
 export interface Closure extends Span {
   readonly gate: string;
   readonly releasedNs: number | null;

@@ -80,9 +80,11 @@ type RegistrationRule = 'not before its time' | 'gone in time';
 
 /**
  * Checks that no instance is removed before its TTL has passed since its last renewal, and that a crashed
- * instance is removed in time. The deadline is the later of `calmNs` and crash time + TTL + `slackNs`.
- * `calmNs` is the time by which the cluster had been healthy for long enough. If it is null, there is no
- * deadline.
+ * instance is removed by a deadline. The deadline is crash time + TTL + `slackNs`, but no earlier than
+ * `calmNs`.
+ *
+ * `calmNs` is the time by which the cluster had been healthy long enough to expire leases. If it is null,
+ * there is no deadline.
  */
 export function checkRegistrations(
   registrations: readonly Registration[],
@@ -93,7 +95,10 @@ export function checkRegistrations(
   const lives = new Map<string, Registration[]>();
   for (const each of [...registrations].sort((a, b) => a.renewedNs - b.renewedNs))
     lives.set(each.instance, [...(lives.get(each.instance) ?? []), each]);
-  /** Among registrations with the same name, picks the one that was live at `seenNs`. */
+  /**
+   * An instance can register several times. Returns its first registration whose TTL had not run out at
+   * `seenNs`, or else its last registration.
+   */
   const lifeOf = (instance: string, seenNs: number): Registration | undefined =>
     lives.get(instance)?.find(({ renewedNs, ttlNs }) => renewedNs + ttlNs > seenNs) ??
     lives.get(instance)?.at(-1);

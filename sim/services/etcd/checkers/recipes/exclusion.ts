@@ -135,7 +135,7 @@ export interface Hold extends Span {
   readonly owner: string;
   /** The fencing token: the create revision of the owner's key. Each new owner has a larger token. */
   readonly token: number;
-  /** When the owner started to release it. Null if it never did. */
+  /** When the owner started to release the lock, or to resign as leader. Null if it never did. */
   readonly releasedNs: number | null;
 }
 
@@ -152,8 +152,8 @@ type ExclusionRule = 'unique token' | 'growing tokens' | 'fencing';
 export interface ExclusionReport {
   readonly violations: readonly RecipeViolation<ExclusionRule>[];
   /**
-   * The number of owner pairs that both believed they held the lock at once. This is not a violation: a
-   * paused owner does not notice that its lease expired.
+   * The number of times that two consecutive owners both believed that they held the lock. This is not a
+   * violation: a paused owner does not notice that its lease expired.
    */
   readonly overlaps: number;
 }
@@ -186,7 +186,8 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
       );
       violations.push({ rule: 'unique token', ...summary, involved: [before.token, at] });
     }
-    // An owner with a lower token must not have acquired later.
+    // Holds are visited in token order. It is a violation if this hold was acquired before a hold with a
+    // lower token was even requested.
     const latest = holds[before.latest] as Hold;
     if (isOver(hold, latest)) {
       const summary = msg(
@@ -282,15 +283,15 @@ export interface ObservedLeader extends Proclamation {
   readonly observer: string;
   /** The leader's fencing token. */
   readonly token: number;
-  /** Revision of the leader's key when it was observed. */
+  /** The mod revision of the leader's key when it was observed. */
   readonly modRevision: number;
 }
 
 type ObserverRule = 'leaders in order' | 'never back' | 'no inventions';
 
 /**
- * Checks that each observer sees leaders in token order, never goes back, and sees only proclaimed values.
- * `observed` must be in order of observation.
+ * Checks that each observer sees leaders in token order, never sees an older revision after a newer one, and
+ * sees only proclaimed values. `observed` must be in order of observation.
  */
 export function checkObservers(
   proclaimed: readonly Proclamation[],

@@ -55,8 +55,8 @@ export interface View {
 type FollowerRule = 'never back' | 'one content' | 'arrives';
 
 /**
- * Checks the followers of one prefix. If `last` is given, each of its `followers` must end with its
- * `content`. `views` must be in order of observation.
+ * Checks the clients that follow one key prefix. `views` must be in order of observation. If `last` is given,
+ * each client in `last.followers` must end with `last.content`.
  */
 export function checkFollowers(
   views: readonly View[],

@@ -73,7 +73,10 @@ export function checkMembership(
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
-/** Converts the members' final views to list operations that follow all others. */
+/**
+ * Converts each member's final member list to a `list` operation that starts after all other operations have
+ * ended.
+ */
 function finalLists(
   last: readonly LastView[],
   operations: readonly MembershipOperation[],
@@ -169,8 +172,8 @@ function step(
 ): MembershipState | typeof impossible {
   const changed = effect(state, request, response);
   if (typeof changed === 'string') {
-    // A rejected request changes nothing. If it got no response, the search can leave it out, so this step is
-    // allowed only when the response reports the same error.
+    // The model rejects this request, so the state is unchanged and the response must report the same error.
+    // A rejected request without a response needs no step, because the linearizability check may omit it.
     return response?.error === changed ? state : impossible;
   }
   if (response === undefined) return changed;
@@ -207,8 +210,8 @@ function effect(
 }
 
 /**
- * Returns the state if the response's member list matches it, replacing placeholder ids with the reported
- * ones.
+ * Returns the state if the response's member list matches it, and `impossible` otherwise. A member whose add
+ * got no response has a placeholder id in the state, which is replaced by the id in the response.
  */
 function matchResponse(
   state: MembershipState,
@@ -258,7 +261,7 @@ function rows(members: ReadonlyMap<string, Member>): [string, boolean, string | 
   return all.sort(([a], [b]) => compareStrings(a, b));
 }
 
-// --- formatting
+// --- Formatting requests and responses for violation messages
 
 function describeOutput(response: MembershipResponse | undefined): string {
   if (response === undefined) return '';

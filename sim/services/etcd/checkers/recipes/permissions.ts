@@ -79,9 +79,9 @@ export interface Attempt extends Span {
 type PermissionRule = 'no window' | 'no wrongful refusal';
 
 /**
- * Checks that each successful attempt was allowed, and each denied attempt was not, at some instant during
- * the attempt. Nothing is allowed initially. Changes to one permission must not overlap. A change without a
- * return may take effect at any time after its call.
+ * Checks that the user had permission at some instant during each successful attempt, and lacked it at some
+ * instant during each denied attempt. Nothing is allowed initially. Changes to one permission must not
+ * overlap. A change that never returned may take effect at any time after its call.
  */
 export function checkAuthWindows(
   changes: readonly PermissionChange[],
@@ -117,10 +117,11 @@ export function checkAuthWindows(
   return violations;
 }
 
-/** Whether the permission may have had this value at some moment of the attempt. */
+/** Whether the permission may have had the value `allowed` at some moment of the attempt. */
 function couldBe(allowed: boolean, changes: readonly PermissionChange[], attempt: Attempt): boolean {
   if (attempt.serializable === true) return couldEverBe(allowed, changes, attempt);
-  // Consider the last change that completed before the attempt, and any concurrent with it.
+  // Consider the last change that completed before the attempt began, and every change that overlaps the
+  // attempt.
   let settled = false;
   for (const change of changes) {
     if (isOver(change, attempt)) {

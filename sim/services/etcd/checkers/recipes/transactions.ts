@@ -74,8 +74,8 @@ interface Change {
 
 /**
  * Checks serializability by revisions: no key changed between its read and the commit, no read is from the
- * future, and each revision belongs to one transaction. Omit transactions with an unknown outcome. Their
- * writes still count as changes when other transactions read them.
+ * future, and each revision belongs to one transaction. The caller must leave transactions with an unknown
+ * outcome out of `transactions`. Their writes still count as changes when other transactions read them.
  */
 export function checkTransactions(
   transactions: readonly CommittedTransaction[],
@@ -113,7 +113,8 @@ function staleReads(
 ): RecipeViolation<TransactionRule>[] {
   return transactions.flatMap(({ revision, reads, writes }, at) =>
     reads.flatMap(({ key, modRevision }): RecipeViolation<TransactionRule>[] => {
-      // A writing transaction read the state before its own revision.
+      // The revision at which the reads must still be current. For a transaction that writes, this is the
+      // revision just before its commit.
       const until = writes.length > 0 ? revision - 1 : revision;
       if (modRevision > until) {
         const summary = msg(

@@ -1,7 +1,8 @@
 /**
- * Heuristics for the order in which the search tries open operations (those without a response) at an open
- * slot (a revision that no response claims). This is the entry point to observed_writes.ts, key_facts.ts,
- * candidates.ts and schedule.ts.
+ * Heuristics for the store checker's backtracking search (search.ts). The search assigns a write without a
+ * response (an open operation) to each revision that no response claims (an open slot). This file decides
+ * which writes it tries first. It is the entry point to observed_writes.ts, key_facts.ts, candidates.ts and
+ * schedule.ts.
  *
  * The order does not affect the verdict. Without it, a wrong choice often surfaces many revisions later, and
  * backtracking grows exponentially with the number of open writes. With it the search rarely backtracks, and
@@ -16,26 +17,32 @@ import { Schedule, Supply } from './schedule.ts';
 import { Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** Tracks which open operations (writes without a response) the search has already assigned to revisions. */
+/**
+ * Tracks which writes without a response the checker has already assigned to revisions, while it searches for
+ * a valid order.
+ */
 interface Usage {
   /**
-   * Per class of interchangeable operations (`OpenClass`): how many of its operations the search has used
-   * where no observed key version required a change.
+   * Per class of interchangeable writes (`OpenClass`): how many of its writes have been assigned to revisions
+   * beyond the writes that the key's observed version numbers require.
    */
   readonly extra: Int32Array;
-  /** Per class of interchangeable operations: the index of the first one that the search has not used yet. */
+  /**
+   * Per class of interchangeable writes: the index of its first write that has not been assigned to a
+   * revision yet.
+   */
   readonly firstFree: Int32Array;
   /**
-   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes the
-   * search has placed in it.
+   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes of
+   * the key have been assigned to revisions in that segment.
    */
   readonly spent: Int32Array;
 }
 
 /**
- * Ranks for candidate changes that no later read requires, from most to least likely. The search tries lower
- * ranks first. A required change is ranked by its deadline, a slot number, and all these values are larger
- * than any slot number.
+ * Ranks of candidate writes, from most to least likely. The checker tries lower ranks first. These values are
+ * for changes that no later read requires. A required change instead gets the slot (revision) by which it
+ * must happen as its rank, which is lower than all these values.
  */
 const Rank = {
   free: 2 ** 40,
@@ -86,7 +93,10 @@ export class CandidateOrder {
    * The open slots (revisions that no response claims) for which no read or watch event shows what changed.
    */
   private readonly hidden: readonly number[];
-  /** Caches `deadlineOf` per segment. 0 if not computed yet. */
+  /**
+   * Caches the result of `deadlineOf` for each segment (the revisions between two observed versions of a
+   * key). 0 if not computed yet.
+   */
   private readonly deadlines: Int32Array;
   private readonly supply: Supply;
   private readonly schedule: Schedule;
@@ -95,12 +105,12 @@ export class CandidateOrder {
   /** Per key: the index of its first entry in `candidates.classes`. The entries of one key are contiguous. */
   private readonly firstClass: Int32Array;
   private readonly lowestOfClass: Float64Array;
-  // The candidates of the last ranked slot, and their ranks.
+  // The candidate writes for the revision that was ranked most recently, and their ranks.
   private readonly entries: number[] = [];
   private readonly ranks: number[] = [];
   /**
-   * `ranked` is the index of the open slot that `entries` and `ranks` currently describe, or -1 if none.
-   * `rankedCount` is the number of entries.
+   * `ranked` is the index in `slots.open` of the revision whose complete ranking is cached in `entries` and
+   * `ranks`, or -1 if none. `rankedCount` is the number of cached entries.
    */
   private ranked = -1;
   private rankedCount = 0;
@@ -136,7 +146,7 @@ export class CandidateOrder {
   }
 
   private readonly found: NextSeen = { kind: 'nothing', at: 0, changed: 0 };
-  /** The key for which `found` is valid, or -1. */
+  /** The key whose next observation is cached in `found`, or -1 if none. */
   private foundKey = -1;
 
   /**
@@ -186,7 +196,10 @@ export class CandidateOrder {
     return best < 0 ? null : (this.entries[best] as number);
   }
 
-  /** Samples some keys and returns an uncontradicted candidate among them, or null. */
+  /**
+   * Ranks the writes of a sample of keys. Returns the best of them if no later observation contradicts it, or
+   * else null.
+   */
   private guess(index: number, slot: number, mod: Int32Array, usage: Usage): number | null {
     const { active } = this;
     let count = 0;
@@ -213,8 +226,9 @@ export class CandidateOrder {
   }
 
   /**
-   * Ranks the candidates for an open slot into `entries` and `ranks`, and returns how many there are. If
-   * `calledFor` is true, it skips the classes of keys that no later read requires to change.
+   * Ranks the candidate writes for the revision `slots.open[index]`, stores them in `entries` and `ranks`,
+   * and returns their number. If `calledFor` is true, a key's classes of interchangeable writes are ranked
+   * only if a later read requires that key to change.
    */
   private rankAll(index: number, mod: Int32Array, usage: Usage, calledFor: boolean): number {
     const slot = this.slots.open[index] as number;
@@ -259,8 +273,8 @@ export class CandidateOrder {
       for (const key of certain) {
         const until = this.rank(key, true, slot, mod[key] as number, usage.spent);
         // Prefer a compare-and-swap to an unconditional put: the put can still take effect later, but the
-        // swap fails once its key changes. If the key needs this swap, also rank it by the last slot at which
-        // its compare holds.
+        // swap fails once its key changes. If there are too few other puts to explain the key's observed
+        // versions, the swap is also due by the last revision at which its compare holds.
         const isNeeded = until < Rank.free && this.supply.spare(key, slot, usage.extra) < 0;
         const due = isNeeded ? Math.min(until, highest) : until;
         rank = Math.min(rank, due < Rank.free ? due - 0.5 : due);
@@ -331,14 +345,17 @@ export class CandidateOrder {
   }
 
   /**
-   * Whether no operation can have deleted the key by slot `absentAt`, where a read found it absent. In that
-   * case the search must not put the key before that slot.
+   * Whether it is impossible that any operation deleted the key by slot (revision) `absentAt`, where a read
+   * found the key absent. If so, the key cannot have been put before that slot either.
    */
   private cannotBeDeleted(key: number, absentAt: number): boolean {
     return absentAt < (this.candidates.deletedFrom[key] as number) && !this.hasEffects;
   }
 
-  /** Whether an open operation can undo this change before the next observation contradicts it. */
+  /**
+   * Whether an unused write without a response can reverse this change before the key is next observed. A
+   * delete reverses a put, and a put reverses a delete.
+   */
   private canUndo(key: number, isPut: boolean, { firstFree }: Usage): boolean {
     const { classes } = this.candidates;
     for (let number = this.firstClass[key] as number; classes[number]?.key === key; number++) {
@@ -413,8 +430,9 @@ export class CandidateOrder {
 }
 
 /**
- * The keys that can change at the current open slot, according to facts known before the search. Keys enter
- * and leave the set as the search moves, so the cost of a slot does not depend on the total number of keys.
+ * The keys that can have changed at one revision that no response claims (an open slot), according to the
+ * recorded reads and writes. `moveTo` updates the set incrementally, so the cost per revision does not depend
+ * on the total number of keys.
  */
 class ActiveKeys {
   /** The first `count` entries are the active keys, unordered. */
@@ -422,16 +440,19 @@ class ActiveKeys {
   count = 0;
   private readonly place: Int32Array;
   /**
-   * The keys that become active at each open slot. For open slot i, they are the entries of `enter.value`
-   * from `enter.start[i]` up to `enter.start[i + 1]`.
+   * The keys that join the set at each open slot (a revision that no response claims). For open slot i, they
+   * are the entries of `enter.value` from `enter.start[i]` up to `enter.start[i + 1]`.
    */
   private readonly enter: Lists;
-  /** The keys that stop being active at each open slot. */
+  /** The keys that leave the set at each open slot, stored like `enter`. */
   private readonly leave: Lists;
-  /** The index of the current open slot. */
+  /** The index in `slots.open` of the revision that the set currently describes. */
   private at = -1;
 
-  /** `lowest` gives, per key, the first slot at which it can change (Infinity for never). */
+  /**
+   * `lowest` gives, per key, the first slot (revision) at which the key can change, or Infinity if it never
+   * can.
+   */
   constructor(slots: Slots, facts: KeyFacts, lowest: Float64Array) {
     this.keys = new Int32Array(lowest.length);
     this.place = new Int32Array(lowest.length).fill(-1);
@@ -447,8 +468,8 @@ class ActiveKeys {
   }
 
   /**
-   * Updates the set of active keys for the open slot with this index, which may be before or after the
-   * current one.
+   * Updates the set to the keys that can change at the revision `slots.open[index]`. It can move forwards or
+   * backwards.
    */
   moveTo(index: number): void {
     const { enter, leave } = this;
@@ -483,8 +504,9 @@ class ActiveKeys {
 }
 
 /**
- * Calls `found` with each range [start, end) of open slot indexes at which a key can change. That excludes
- * intervals in which the key is known to be unchanged, and segments whose versions are all accounted for.
+ * Calls `found` with each range [start, end) of indexes in `slots.open` (the revisions that no response
+ * claims) at which `key` can have changed. The key cannot have changed where reads prove that it stayed the
+ * same, or where known writes already explain its observed version numbers.
  */
 function collect(
   slots: Slots,
@@ -505,7 +527,8 @@ function collect(
     const slot = open[index] as number;
     while (calm < endCalm && (from[calm] as number) < slot) calm++;
     while (segment < segmentEnd && (facts.segmentTo[segment] as number) < slot) segment++;
-    // The next boundary: an unchanged interval starts, or a segment starts or ends.
+    // Find the next slot at which the answer can differ: the start or end of an interval without changes, or
+    // of a segment between two observed versions.
     let next = calm < endCalm ? (from[calm] as number) : Infinity;
     let isFree = true;
     // Intervals do not overlap, so only the last one that started before the slot can contain it.
@@ -529,14 +552,15 @@ function collect(
 }
 
 /**
- * The condition under which a later read requires a key to change. `RequiredChanges` caches one of these
- * negative codes per key, or else the index of a segment whose observed versions imply unobserved puts.
+ * Codes for the condition under which a later read requires a key to change. `RequiredChanges` caches one
+ * number per key. A negative number is one of these codes. Any other number is the index of a segment (the
+ * revisions between two observed versions of the key) that may need unobserved puts.
  */
 const Requirement = { nothing: -1, ifAbsent: -2, ifPresent: -3, perhaps: -4 } as const;
 
 /**
- * Determines whether a later observation requires a key to change. It is queried for every active key at
- * every open slot, so it caches each result for a range of slots.
+ * Determines whether a later read or watch event requires a key to change. It is queried for many keys at
+ * every revision that no response claims, so it caches each result for a range of revisions.
  */
 export class RequiredChanges {
   private readonly facts: KeyFacts;
@@ -554,7 +578,8 @@ export class RequiredChanges {
 
   /**
    * Whether a later observation requires the key to change. `mod` is the key's current mod revision, or 0 if
-   * it is absent. `spent` counts the changes that the search has already placed in each segment.
+   * it is absent. `spent` counts the changes already assigned to each segment (the revisions between two
+   * observed versions of a key).
    */
   isRequired(key: number, slot: number, mod: number, spent: Int32Array): boolean {
     if (slot > (this.until[key] as number) || slot < (this.from[key] as number)) this.refresh(key, slot);

@@ -1,6 +1,7 @@
 /**
  * Computes which writes without a response (open operations) can have produced each revision that no response
- * claims (open slot). This runs before the search and does not replay the history.
+ * claims (an open slot). This runs before the checker's backtracking search (search.ts) and does not replay
+ * the history.
  */
 import type { Compare } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
@@ -30,11 +31,14 @@ export interface Candidate {
   readonly operation: number;
   readonly lowest: number;
   readonly highest: number;
-  /** Every effect that it may have. */
+  /** Every change that the operation may have made. */
   readonly effects: readonly Effect[];
-  /** The keys that it changes whenever it produces a revision. */
+  /** The keys that the operation always changes if it produces a revision. */
   readonly certain: readonly number[];
-  /** The mod revision that its key must have for it to take effect. -1 if there is no such condition. */
+  /**
+   * For a compare-and-swap, the mod revision that its key must have, or 0 if the key must be absent. -1 for
+   * other operations.
+   */
   readonly expects: number;
 }
 
@@ -45,7 +49,7 @@ export interface Candidate {
 export interface OpenClass {
   readonly key: number;
   readonly isPut: boolean;
-  /** Puts that are only made if the key is absent. */
+  /** Whether the class consists of puts that apply only if the key is absent. */
   readonly isCreate: boolean;
   /** The class's operation indexes, sorted by the earliest revision that each can have produced. */
   readonly members: readonly number[];
@@ -73,18 +77,21 @@ export class Candidates {
    * produced it.
    */
   readonly others: (readonly Candidate[])[] = [];
-  /** Per operation: 1 if it is the only explanation for some observed change. */
+  /**
+   * Per operation: 1 if it must have produced a particular revision, because no other operation matches the
+   * change that was observed there.
+   */
   readonly assigned: Uint8Array;
-  /** Per key: the lowest slot at which some open operation can touch it. */
+  /** Per key: the lowest slot (revision) at which a write without a response can have changed the key. */
   readonly touchedFrom: Float64Array;
-  /** Per key: the lowest slot at which some open operation can delete it. */
+  /** Per key: the lowest slot (revision) at which a write without a response can have deleted the key. */
   readonly deletedFrom: Float64Array;
   /**
    * Per write without a response: the earliest slot (revision) that it can have produced, given its call
    * time.
    */
   readonly lowest: Float64Array;
-  /** True if the candidate lists grew too long to be useful. */
+  /** True if the lists in `others` exceeded their size limit (`listedMax`) and are incomplete. */
   readonly tooMany: boolean;
   readonly facts: KeyFacts;
   /**
@@ -120,8 +127,9 @@ export class Candidates {
   }
 
   /**
-   * Unit propagation: a slot's only candidate is removed from all other slots, which may leave those with
-   * only one.
+   * If a revision has only one candidate operation, removes that operation from the candidates of all other
+   * revisions. This can leave further revisions with one candidate, so it repeats (unit propagation, as in a
+   * SAT solver).
    */
   private propagate(): void {
     const { identified } = this;
@@ -266,7 +274,7 @@ export class Candidates {
     return highest;
   }
 
-  /** Keys that an open operation changes whenever it changes anything. */
+  /** Returns the keys that a write without a response always changes if it changes anything. */
   certainOf(operation: number): readonly number[] {
     const { plan } = this;
     if (plan.isPlain(operation)) return this.singleKeys[plan.columns.key[operation] as number] ?? [];
@@ -291,7 +299,7 @@ export class Candidates {
     return true;
   }
 
-  // --- slots with an observed change
+  // --- Candidates for revisions whose change a read, a watch event or a WAL entry reveals
 
   private identify(all: readonly Candidate[]): (number[] | null)[] {
     const { facts, slots } = this;
@@ -344,7 +352,7 @@ export class Candidates {
     return byKey;
   }
 
-  // --- slots without an observed change
+  // --- Candidates for revisions whose change was not observed
 
   private classify(all: readonly Candidate[]): OpenClass[] {
     const members = new Map<number, Candidate[]>();
@@ -399,7 +407,7 @@ export class Candidates {
     return input.kind === 'put' && isBlindPut(input.put) ? Plain.put : Plain.no;
   }
 
-  /** Fills `singles` and `others`. Returns false if the lists grow too long. */
+  /** Fills `singles` and `others`. Returns false if `others` would exceed `listedMax` entries in total. */
   private fillRest(all: readonly Candidate[]): boolean {
     const { slots, identified, others } = this;
     const inClass = new Uint8Array(this.plan.count);
@@ -451,8 +459,7 @@ function comparedValues(plan: PackedHistory): Uint8Array {
   const mark = (key: ByteString, rangeEnd?: ByteString): void =>
     table.visit(key, rangeEnd, (id) => (compared[id] = 1));
   const visit = (input: EtcdRequest): void => {
-    // A put with ignore_value keeps another operation's value, and its response does not identify that
-    // operation.
+    // A put with ignore_value keeps the value that an earlier put wrote, so it matters which put that was.
     if (input.kind === 'put' && input.put.ignore_value === true) mark(input.put.key);
     if (input.kind === 'range' && input.range.sort_target === 'VALUE')
       mark(input.range.key, input.range.range_end);

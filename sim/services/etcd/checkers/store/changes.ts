@@ -39,7 +39,7 @@ export class Changes {
     return this.revision.length;
   }
 
-  /** The first change at or above a revision. */
+  /** Returns the index of the first change at or above `revision`. */
   firstFrom(revision: number): number {
     let [low, high] = [0, this.count];
     while (low < high) {
@@ -77,7 +77,7 @@ export class Changes {
   }
 }
 
-/** A replay store that records its changes. */
+/** A model of the store that records each change while a history is replayed on it. */
 class RecordingStore extends ReplayStore {
   private readonly changes: Changes;
   private readonly leases: readonly LeaseId[];

@@ -42,8 +42,8 @@ export const storeGuarantee = {
 } as const;
 
 /**
- * Options of the store check. One step of the search budget is one attempt to assign a write to a revision
- * that no response claims.
+ * Options of the store check. The budget is counted in steps. One step is one attempt to assign a write to a
+ * revision that no response claims.
  */
 export interface StoreOptions extends Budget {
   /** Formats times in messages. Default: milliseconds of virtual time. */
@@ -61,8 +61,8 @@ export interface StoreReport {
   readonly check: HistoryCheck;
   readonly violation: StoreViolation | null;
   /**
-   * The ids of the operations that produced each revision, in order. A lease expiry has a negative id. Empty
-   * unless linearizable.
+   * Returns the id of the operation that produced each revision, in revision order. A lease expiry has a
+   * negative id. Empty unless the history is linearizable.
    */
   readonly order: () => readonly number[];
   readonly steps: number;
@@ -117,7 +117,10 @@ interface StoreVerdict {
   readonly steps: number;
   /** What contradicts linearizability, if the verdict is a violation. Null otherwise. */
   readonly finding: Finding | null;
-  /** Per slot, the operation that produced it. Null unless linearizable. */
+  /**
+   * Per slot (revision, counted from the initial revision): the index of the operation that produced it. Null
+   * unless the history is linearizable.
+   */
   readonly makers: Int32Array | null;
 }
 
@@ -180,9 +183,10 @@ const searchesMax = 16;
 /**
  * Finds a linearization that is also consistent with the lease operations.
  *
- * The search ignores lease errors, so it may let a lease's expiry delete a key after a client found that
- * lease gone. Then one of the search's guesses (an assignment of a write without a response to a revision)
- * must be wrong, so this function repeats the search with each guess ruled out in turn.
+ * `search` assigns writes without a response to revisions (each assignment is a `Guess`), but it ignores
+ * lease errors. So it may let a lease's expiry delete a key after a client found that lease gone. One of the
+ * guesses must then be wrong, so this function calls `search` again with each suspect guess ruled out in
+ * turn.
  *
  * Returns the operation that produced each revision, the first conflict if no linearization is consistent, or
  * `unknown` if it cannot decide.
@@ -210,7 +214,7 @@ function fittingLeases(
   return fitting(first, []);
 }
 
-/** The step limit for each search made while explaining a violation. */
+/** The step limit for each recheck of a part of the history while a violation is minimized. */
 const explainingStepsMax = 20_000;
 
 function explainFinding(
@@ -249,8 +253,8 @@ interface SearchOutcome {
 }
 
 /**
- * Searches with the watch events as extra constraints. If no order fits those, searches again without them,
- * and leaves it to the watch checks to report the faulty watch.
+ * Searches for a linearization that also agrees with the watch events. If there is none, searches again
+ * without the events, so that the watch checks can report the faulty watch.
  */
 function searchWith(
   plan: PackedHistory,
@@ -282,7 +286,10 @@ function searchWith(
     : without;
 }
 
-/** Whether a read targets a revision that did not exist yet. A write cannot read its own revision. */
+/**
+ * Whether a read at an explicit revision asks for a revision that did not exist yet. A txn that writes cannot
+ * read the revision that it produces.
+ */
 function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolean {
   const own = columns.role[by] === Role.write ? 1 : 0;
   return revision > (columns.revision[by] as number) - own;

@@ -64,9 +64,9 @@ export const Role = {
 } as const;
 
 /**
- * The kinds of plain operation: simple single-key operations that are stored only in the columns. `no` marks
- * any other operation. A `swap` is a txn that puts a key if its mod revision matches, and otherwise does
- * nothing or reads the key.
+ * The kinds of plain operation: simple single-key operations that are stored only in the typed arrays of
+ * `Columns`. `no` marks any other operation. A `swap` is a txn that puts a key if its mod revision matches,
+ * and otherwise does nothing or reads the key.
  */
 export const Plain = { no: 0, put: 1, get: 2, delete: 3, swap: 4 } as const;
 
@@ -91,8 +91,8 @@ function isPlainRead(read: RangeRequest): boolean {
 }
 
 /**
- * Whether a txn puts one key if it has a given mod revision (or is absent), and otherwise at most reads that
- * key.
+ * Whether a txn is a simple compare-and-swap. It puts one key if that key has a given mod revision (or is
+ * absent). Its failure branch is empty or only reads the same key.
  */
 export function isPlainSwap({ compare: compares, success, failure }: TxnRequest): boolean {
   if (compares.length !== 1 || success.length !== 1 || failure.length > 1) return false;
@@ -175,29 +175,35 @@ export class Columns {
   callSequence: Float64Array<ArrayBuffer>;
   returnNs: Float64Array<ArrayBuffer>;
   returnSequence: Float64Array<ArrayBuffer>;
-  // For plain gets, the returned pair's metadata, or 0 where not reported. `mod` 0 means that the key is
-  // absent. `lease` 1 means that the pair reported no lease.
+  // The metadata of the key-value pair that a simple single-key read returned, or 0 where the response omits
+  // it. If `mod` is 0, the key was absent. If `lease` is 1, the response states that the key has no lease.
   mod: Int32Array<ArrayBuffer>;
   create: Int32Array<ArrayBuffer>;
   version: Int32Array<ArrayBuffer>;
   lease: Uint8Array<ArrayBuffer>;
   /**
-   * A detail that depends on the operation's kind:
+   * A detail that depends on the operation's kind (see `Plain`):
    *
-   * - For a plain delete: the number of keys deleted.
-   * - For a plain swap: 1 if its failure branch read the key, and 2 if that branch has a read but no result
-   *   was recorded.
+   * - For a single-key delete: the number of keys deleted.
+   * - For a compare-and-swap: 0 if its failure branch is empty, 1 if that branch read the key, and 2 if that
+   *   branch has a read but no result was recorded.
    */
   detail: Uint8Array<ArrayBuffer>;
-  /** For a plain swap, the expected mod revision. */
+  /** For a simple compare-and-swap (`Plain.swap`), the mod revision that it expects. */
   operand: Int32Array<ArrayBuffer>;
-  /** For a plain operation, the value that it wrote or may write, or else the value that it read. */
+  /**
+   * For a simple single-key operation (see `Plain`): the value that it wrote or may have written, or else the
+   * value that it read.
+   */
   readonly value: ByteString[];
-  /** For a failed plain swap, the value that it would have written. */
+  /**
+   * By operation index: the value that a simple compare-and-swap would have written if its compare had not
+   * failed.
+   */
   readonly unwritten = new Map<number, ByteString>();
   id: Float64Array<ArrayBuffer>;
   private process: Float64Array<ArrayBuffer>;
-  /** Interned client names. 0 for none. */
+  /** Per operation: the index of its client's name in `clients`, or 0 if it has none. */
   private client: Int32Array<ArrayBuffer>;
   private readonly clients: (string | undefined)[] = [undefined];
   private readonly clientNumbers = new Map<string, number>();
@@ -295,7 +301,9 @@ export class Columns {
     this.lease[i] = pair.lease === undefined ? 0 : 1;
   }
 
-  /** The pair that a plain get returned, or null. */
+  /**
+   * Returns the key-value pair that the simple single-key read `i` returned, or null if the key was absent.
+   */
   pair(i: number, key: ByteString): Pair | null {
     const [mod_revision, create_revision, version] = [
       this.mod[i] as number,
@@ -339,8 +347,8 @@ export class Columns {
 }
 
 /**
- * Converts plain operations to columns. This is the hot path, so each request kind has its own function,
- * which sees few object shapes and allocates nothing.
+ * The functions below store simple single-key operations (see `Plain`) in the columns. This is the hot path,
+ * so each request kind has its own function, which sees few object shapes and allocates nothing.
  */
 
 /**
@@ -383,7 +391,10 @@ function addRevision(columns: Columns, i: number, header: Header | undefined): b
   return true;
 }
 
-/** Fills the columns of an operation without a response. Returns false if it is not plain. */
+/**
+ * Fills the columns of an operation without a response. Returns false if it is not a simple single-key
+ * operation (see `Plain`). The caller must then keep the operation's object.
+ */
 export function addPlainUnknown(columns: Columns, table: KeyTable, i: number, input: EtcdRequest): boolean {
   if (input.kind === 'put' && isBlindPut(input.put)) {
     columns.plain[i] = Plain.put;
@@ -449,7 +460,7 @@ function addDelete(
   { key, range_end, prev_kv }: DeleteRangeRequest,
   result: DeleteRangeResult,
 ): number {
-  // A delete that returns the previous pairs is not plain.
+  // The columns cannot hold a range delete, or the key-value pairs that a delete returned.
   if (result.deleted > 1 || foundByDelete(result, prev_kv) !== undefined || !isOneKey(range_end))
     return Role.none;
   if (!addRevision(columns, i, result.header)) return Role.none;
@@ -493,12 +504,12 @@ function addSwap(columns: Columns, table: KeyTable, i: number, txn: TxnRequest, 
   return succeeded ? Role.write : Role.observe;
 }
 
-/** Rebuilds a plain operation from its columns. */
+/** Rebuilds the object of a simple single-key operation (see `Plain`) from row `i` of the columns. */
 export function plainOperation(columns: Columns, i: number, key: ByteString): EtcdOperation {
   const header = { revision: columns.revision[i] as number };
   const role = columns.role[i];
   const isUnknown = role === Role.open || role === Role.none;
-  // Avoid a spread: it would give each operation its own V8 shape and deoptimize the search.
+  // Avoid a spread: it would give each operation its own V8 hidden class and slow down the checker.
   const put = (input: EtcdRequest, output: EtcdResponse): EtcdOperation =>
     Object.assign(columns.common(i), {
       input,

@@ -1,7 +1,7 @@
 /**
- * Checks errors and compactions. Their responses carry no usable revision, so only real time can place them:
- * each must fit between the operations that must precede it and its own return. A "compacted" error needs a
- * compaction that can have happened by then. Leases are checked in lease_order.ts.
+ * Checks errors and compactions. Their responses carry no usable revision, so they are ordered by their call
+ * and return times alone. None of them may return before an operation that must precede it was called. A
+ * "compacted" error needs a compaction that can have happened by then. Leases are checked in lease_order.ts.
  */
 import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
@@ -13,8 +13,8 @@ interface Compaction {
   readonly operation: number;
   readonly revision: number;
   /**
-   * Among the operations that must be linearized before this compaction, the index of the one that was called
-   * last.
+   * The index of the operation that was called last among this compaction and all operations that must be
+   * linearized before it. The compaction cannot have taken effect before that call.
    */
   after: number;
 }
@@ -110,14 +110,20 @@ function firstToReturn(a: EtcdOperation, b: EtcdOperation | undefined): EtcdOper
   return (a.returnSequence ?? Infinity) <= (b.returnSequence ?? Infinity) ? a : b;
 }
 
-/** An operation without a revision that cannot be placed in real time, and the operations that exclude it. */
+/**
+ * An error or compaction whose call and return times fit no valid order, and the operations that it conflicts
+ * with.
+ */
 export interface RealTimeClash {
   readonly operation: number;
   readonly others: readonly number[];
   readonly text: StructuredMessage;
 }
 
-/** Returns the first error or compaction that cannot be placed, or null. */
+/**
+ * Returns the first error or compaction whose call and return times fit no valid order, or null if there is
+ * none.
+ */
 export function checkWithoutRevision(
   plan: PackedHistory,
   slots: Slots,
@@ -165,8 +171,8 @@ class RealTimeCheck {
   }
 
   /**
-   * Places each completed compaction after the write of its revision, after successful reads of older
-   * revisions, and after the previous compaction.
+   * Checks that each completed compaction can be ordered after the write of its revision, after all
+   * successful reads of older revisions, and after the previous compaction.
    */
   private chain(): void {
     const { slots } = this;
@@ -196,7 +202,7 @@ class RealTimeCheck {
       this.placeAfterItsWrite(each);
     }
     for (const { by, revision } of this.past) {
-      // The read preceded the first compaction above its revision.
+      // The read succeeded, so it must precede the first compaction that discards the revision that it read.
       const first = this.compactions.firstAbove(revision);
       if (first !== null) this.placeAfter(first, this.compactions.latestWith(by));
     }
@@ -221,8 +227,9 @@ class RealTimeCheck {
   }
 
   /**
-   * Computes the earliest position of each compaction without a response. It must follow the write of its
-   * revision, all successful reads of older revisions, and all completed compactions at lower revisions.
+   * Computes the earliest time (`after`) at which each compaction without a response can have taken effect.
+   * It must follow the write of its revision, all successful reads of older revisions, and all completed
+   * compactions at lower revisions.
    */
   private possible(): void {
     const { chain, maybe } = this.compactions;
@@ -241,8 +248,8 @@ class RealTimeCheck {
   }
 
   /**
-   * Checks a "compacted" error: a compaction above the revision read, or at or above the revision to compact,
-   * must precede it.
+   * Checks that an earlier compaction can explain a "compacted" error. For a read, the compaction's revision
+   * must be above the revision read. For a compact request, it must be at or above the requested revision.
    */
   private compacted(i: number, input: EtcdRequest): void {
     if (isBelowZero(input)) return;
@@ -281,7 +288,8 @@ class RealTimeCheck {
         [],
         msg('store/initial-revision', 'the store had revision {revision} from the beginning', { revision }),
       );
-    // An operation at or after that revision had returned before this one was called.
+    // The error is wrong if an operation had already returned this revision or a later one before this
+    // request was called.
     else if (!this.slots.fits(i, slot) || this.writtenBefore(slot, i)) {
       const write = this.slots.owner[slot] as number;
       this.fail(

@@ -19,17 +19,20 @@ import { counted, indented } from '../../../../checkers/history/messages.ts';
 export interface StoreViolation extends StructuredMessage {
   readonly details: readonly StructuredMessage[];
   readonly atNs: number;
-  /** The operation that cannot be placed. Null if no single operation is at fault. */
+  /** The id of the operation that cannot be linearized. Null if no single operation is at fault. */
   readonly culprit: number | null;
-  /** The revision in question, null if there is none. */
+  /** The revision at which the violation occurs, or null if it concerns no particular revision. */
   readonly revision: number | null;
   /** Operations that contradict each other regardless of the other responses. The culprit comes last. */
   readonly contradiction: readonly number[];
-  /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
+  /**
+   * False if minimization was cut short or was inconclusive, so that a smaller set of contradicting
+   * operations may exist.
+   */
   readonly smallest: boolean;
   /**
-   * The writes without a response that could have produced `revision` if their timing or the store's state
-   * had allowed it.
+   * The ids of the writes without a response that the checker tried, and rejected, as the source of
+   * `revision`.
    */
   readonly possible: readonly number[];
   /**
@@ -43,8 +46,8 @@ export interface StoreViolation extends StructuredMessage {
 export interface Finding {
   readonly summary: StructuredMessage;
   /**
-   * The index of the operation that cannot be linearized. -1 if a watch is at fault or no single operation
-   * is.
+   * The index of the operation that cannot be linearized. It is -1 if the violation is caused by a watch, or
+   * cannot be blamed on a single operation.
    */
   readonly culprit: number;
   /** Operations whose times or responses contradict the culprit's. */
@@ -72,7 +75,10 @@ export class StoreExplainer {
     return this.plan.at(i);
   }
 
-  /** Combines a finding with its minimized contradiction. */
+  /**
+   * Builds the reported violation from a finding and the minimized set of operations that contradict each
+   * other.
+   */
   violation(
     { summary, culprit, writers, revision, possible }: Finding,
     { held: found, smallest }: Contradiction,
@@ -181,7 +187,8 @@ export class StoreExplainer {
         second: formatter.name(b),
         revision: x,
       });
-      // The other write's effect at that revision is enough for the contradiction, whatever its response was.
+      // Report `first` as a writer, so that it appears in the explanation even if minimization drops its
+      // response.
       return { ...this.finding(summary, second, [first], x), writers: [first] };
     }
     if (kind === 'initial revision') {
@@ -246,7 +253,10 @@ export class StoreExplainer {
     };
   }
 
-  /** The last known write of the key up to the slot, and the write that the culprit's response refers to. */
+  /**
+   * Returns the writes to show when the response of `culprit` disagrees with the state of `key`. They are the
+   * last known write of the key up to `slot`, and the write whose mod revision the response reports.
+   */
   private writersOf(key: ByteString, slots: Slots, slot: number, culprit: EtcdOperation): number[] {
     const found: number[] = [];
     for (let s = slot; s > 0; s--) {
@@ -323,7 +333,10 @@ interface Contradiction {
    * comes last.
    */
   readonly held: readonly number[];
-  /** False if the budget ran out, so a smaller contradiction may exist. */
+  /**
+   * False if minimization was cut short or was inconclusive, so that a smaller set of contradicting
+   * operations may exist.
+   */
   readonly smallest: boolean;
 }
 
@@ -334,9 +347,9 @@ type SubHistoryChecker = (part: PackedHistory) => 'linearizable' | 'violation' |
 const operationsMax = 200_000;
 
 /**
- * Minimizes a violation by removing operations while it persists. A removed write keeps its effect at its
- * revision, so that the reads of it stay valid, but loses its response and its times. Operations without a
- * response are always kept.
+ * Minimizes a violation by removing operations as long as the history remains non-linearizable. A removed
+ * write loses its response and its times, but keeps its effect at its revision, so that reads of its value
+ * stay valid. Operations without a response are always kept.
  */
 export class SubHistory {
   private readonly plan: PackedHistory;
@@ -361,7 +374,10 @@ export class SubHistory {
     }
   }
 
-  /** Finds a minimal contradiction, trying the suspects first. */
+  /**
+   * Finds a minimal set of operations that contradict each other. It tries the operations in `suspects`
+   * before the whole history.
+   */
   find(suspects: readonly number[]): Contradiction {
     const others = suspects.filter((i, at) => i !== this.culprit && suspects.indexOf(i) === at);
     if (this.contradicts([])) return { held: this.withCulprit([]), smallest: this.decided };
@@ -428,7 +444,10 @@ function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
   else part.addEffect(timeless, outcome.output);
 }
 
-/** Whether a completed operation may have affected others. */
+/**
+ * Whether an operation succeeded and may have affected other operations: a write, a lease grant or revoke, or
+ * a compaction.
+ */
 function hasEffect({ input, outcome }: EtcdOperation): boolean {
   if (outcome.status !== 'ok' || outcome.output.kind === 'error') return false;
   const { kind } = input;
