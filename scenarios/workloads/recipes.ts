@@ -4,7 +4,7 @@
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario.ts';
@@ -71,7 +71,7 @@ const watching = new Topic<{ readonly read: number; readonly from: number }>('re
  * this checks the start revision directly.
  */
 export function withoutGaps(
-  scenario: EtcdScenario & Required<Pick<EtcdScenario, 'workload' | 'check'>>,
+  scenario: EtcdScenario & Required<Pick<EtcdScenario, 'check'>> & { readonly workload: Workload },
 ): EtcdScenario {
   return {
     ...scenario,

@@ -34,11 +34,20 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
     .toLowerCase()
     .match(/[a-z0-9]+/g);
   const scenario = withDefaults(valid, words?.join('-') ?? 'scenario');
-  const { workload, nemesis, model, sometimes } = scenario;
+  const { workload, setup, finalReads, nemesis, model, sometimes } = scenario;
+  if (typeof workload === 'object' && (setup ?? finalReads) !== undefined) {
+    const field = setup === undefined ? 'finalReads' : 'setup';
+    throw new UsageError(
+      `${findField(file, [field])}: the workload is a module, so export \`${field}\` from that module as an async function.`,
+      [field],
+    );
+  }
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
     ...scenario,
-    ...(workload && { workload: guardScript(file, workload, clientRules) }),
+    ...(typeof workload === 'function' && { workload: guardScript(file, workload, clientRules) }),
+    ...(setup && { setup: guardScript(file, setup, clientRules) }),
+    ...(finalReads && { finalReads: guardScript(file, finalReads, clientRules) }),
     ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
     ...(model && { model: guardModel(file, model) }),
     sometimes: sometimes.map((goal) => guardMethods(file, goal, ['when'])),

@@ -1,7 +1,7 @@
 /**
  * The default workload clients, used unless the primary service provides its own. Each client is a machine
  * that runs one script, so faults apply to it. Client operations form the history that the scenario's `model`
- * checks.
+ * checks. A script can also hand its client to a program (workload_program.ts).
  *
  *     client    invoke, requestSend ---+                                +--> responseDeliver, return
  *     machine                          +--> requestDeliver, responseSend
@@ -85,17 +85,20 @@ export type RequestResult<Value = unknown> =
 /** The response to a request that certainly had no effect: `respond(refused)`. */
 export const refused: unique symbol = Symbol.for('detcd: refused');
 
+/** What the clients run: the scenario's field of the same name. */
+export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
+
 /** Runs the workload. A service that has its own client protocol implements this. */
 export interface ClientPool<ScriptClient> {
   /** See `RunInfo.unscriptedOperations` (default: none). */
   readonly unscriptedOperations?: readonly number[];
-  /** Starts each client's script. */
-  start(workload: (client: ScriptClient, number: number) => Script): void;
+  /** Starts each client's script. It is called once for each phase that the scenario has. */
+  start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
   /**
    * Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`.
    */
   finish(windDownMs: number): boolean;
-  /** Whether any script did more than sleep. */
+  /** Whether any script of the `workload` phase did more than sleep. */
   hasRequested(): boolean;
   /** The operations for the scenario's `model`. */
   history(): readonly Operation<unknown, unknown>[];
@@ -107,7 +110,8 @@ const progress: Property = {
     'When all faults have ended, every client gets a response within a bounded virtual time (liveness).',
 };
 const progressMs = 20_000;
-const requestOptions = z.strictObject({
+/** Validates `RequestOptions`. */
+export const requestOptions = z.strictObject({
   timeoutMs: z.number().min(0).optional(),
   inHistory: z.boolean().optional(),
 });
@@ -116,10 +120,11 @@ const fetchOptions = requestOptions
   .partial();
 
 /** An operation that has been invoked. Only the first call of `complete` counts. */
-interface PendingOperation {
+export interface PendingOperation {
   readonly id: number;
   readonly event: number;
-  readonly complete: (result: RequestResult) => void;
+  /** `reason` says why an operation did not succeed. */
+  readonly complete: (result: RequestResult, reason?: string) => void;
 }
 
 /** What a script yields to perform an operation. */
@@ -135,6 +140,28 @@ function* perform<Value>(wait: OperationWait): Script<RequestResult<Value>> {
   return (yield { ...wait }) as RequestResult<Value>;
 }
 
+/** What a script yields to hand its client to a program. */
+export interface ProgramWait {
+  readonly kind: 'program';
+  readonly start: (link: ClientLink) => RunningProgram;
+}
+
+/** A program's access to its client. */
+export interface ClientLink {
+  readonly host: ProcessHost;
+  readonly client: Client;
+  readonly invoke: (wait: OperationWait, then: (result: RequestResult) => void) => void;
+  /** Resumes the script. */
+  readonly onReturn: () => void;
+}
+
+interface RunningProgram {
+  /** Asks the program to finish. */
+  readonly windDown: () => void;
+  /** Prevents further operations. The process keeps running, for the final reads. */
+  readonly stop: () => void;
+}
+
 /** One client's state, which outlives its processes. */
 interface ClientState {
   /**
@@ -147,6 +174,12 @@ interface ClientState {
   hasResponse: boolean;
   /** When its last operation ended, or Infinity while one is pending. */
   busyUntilNs: number;
+  /** The number of pending operations. Only a program can have several. */
+  pending: number;
+  /** Why its last operation did not succeed, if that is known. */
+  reason: string | undefined;
+  /** The program that its process runs, if any. */
+  program: RunningProgram | null;
 }
 
 /** The default client pool. */
@@ -156,8 +189,10 @@ export class ScriptClients implements ClientPool<Client> {
   private readonly members: readonly number[];
   private readonly isSequential: boolean;
   private readonly states: readonly ClientState[];
+  private readonly clients: readonly Client[];
   private readonly operations: Operation<unknown, unknown>[] = [];
   private workload: ((client: Client, number: number) => Script) | null = null;
+  private phase: WorkloadPhase = 'workload';
   private sequence = 0;
   private isOver = false;
   private requested = false;
@@ -172,26 +207,36 @@ export class ScriptClients implements ClientPool<Client> {
       isFinished: false,
       hasResponse: false,
       busyUntilNs: 0,
+      pending: 0,
+      reason: undefined,
+      program: null,
     }));
+    this.clients = this.states.map((_, i) => this.createClient(i + 1));
     this.machines = this.states.map((state, i) => {
-      const client = this.createClient(i + 1);
       const start = (host: ProcessHost): object => {
-        if (this.workload !== null) this.runScript(host, state, this.workload(client, client.number));
+        host.onEnd(() => {
+          state.process += this.states.length;
+          state.pending = 0;
+          state.program = null;
+        });
+        this.runScript(host, i);
         return {};
       };
-      return new ProcessMachine(
-        world,
-        world.endpointOfClient(client.number),
-        { name: 'workload', start },
-        'never',
-      );
+      return new ProcessMachine(world, world.endpointOfClient(i + 1), { name: 'workload', start }, 'never');
     });
   }
 
-  start(workload: (client: Client, number: number) => Script): void {
+  start(workload: (client: Client, number: number) => Script, phase: WorkloadPhase): void {
     this.workload = workload;
-    this.world.declare(progress);
-    for (const machine of this.machines) machine.scheduleBoot(this.world.drawBootDelayNs());
+    this.phase = phase;
+    if (phase === 'workload') this.world.declare(progress);
+    for (const state of this.states) state.isFinished = false;
+    for (const [i, machine] of this.machines.entries()) {
+      const { host } = machine;
+      const delayNs = this.world.drawBootDelayNs();
+      if (host === null) machine.scheduleBoot(delayNs);
+      else host.post(() => this.runScript(host, i), delayNs);
+    }
   }
 
   finish(windDownMs: number): boolean {
@@ -207,6 +252,14 @@ export class ScriptClients implements ClientPool<Client> {
     );
     if (clients.length > 0) {
       const fields = { clients, seconds: progressMs / 1000 };
+      const details = states.flatMap(({ reason }, i) =>
+        reason !== undefined && clients.includes(`c${i + 1}`)
+          ? msg('workload/last-error', 'The last error of {client}: {reason}', {
+              client: `c${i + 1}`,
+              reason,
+            })
+          : [],
+      );
       world.report(
         progress,
         msg(
@@ -214,13 +267,21 @@ export class ScriptClients implements ClientPool<Client> {
           '{clients} got no response within {seconds} s after all faults had ended',
           fields,
         ),
+        { details },
       );
     }
     this.isOver = windDownMs > 0;
+    if (this.isOver) for (const { program } of states) program?.windDown();
     const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
     if (this.isOver && !areFinished()) world.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
-    for (const machine of this.machines) machine.shutDown();
-    return this.isOver && areFinished();
+    const hasWoundDown = this.isOver && areFinished();
+    for (const [i, { program }] of states.entries())
+      if (program === null) this.machines[i]?.shutDown();
+      else program.stop();
+    // A program's final reads may compare the system with the outcomes of all its operations.
+    const areIdle = (): boolean => states.every(({ pending }) => pending === 0);
+    if (!areIdle()) world.run(world.scheduler.nowNs + progressMs * nsPerMs, areIdle);
+    return hasWoundDown;
   }
 
   hasRequested(): boolean {
@@ -282,20 +343,29 @@ export class ScriptClients implements ClientPool<Client> {
     );
   }
 
-  private runScript(host: ProcessHost, state: ClientState, script: Script): void {
+  private runScript(host: ProcessHost, index: number): void {
+    if (this.workload === null) return;
     const { scheduler } = this.world;
-    const runner = new ScriptRunner(script);
+    const [client, state] = [this.clients[index] as Client, this.states[index] as ClientState];
+    const runner = new ScriptRunner(this.workload(client, client.number));
     state.busyUntilNs = 0;
-    host.onEnd(() => (state.process += this.states.length));
     const proceed = (wait: ScriptWait | null): void => {
       state.isFinished = wait === null;
       if (wait === null) return;
-      this.requested ||= !isSleep(wait);
+      this.requested ||= this.phase === 'workload' && isUntil(wait);
       if (isSleep(wait) || isUntil(wait))
         host.setTimer(wakeDelayNs(wait), () => proceed(runner.wake(scheduler.nowNs)));
       else if (isOperationWait(wait))
         this.invoke(host, state, wait, (result) => proceed(runner.resume(scheduler.nowNs, result)));
-      else
+      else if (isProgramWait(wait)) {
+        const program = wait.start({
+          host,
+          client,
+          invoke: (operation, then) => this.invoke(host, state, operation, then),
+          onReturn: () => proceed(runner.resume(scheduler.nowNs, undefined)),
+        });
+        if (!host.hasEnded) state.program = program;
+      } else
         throw new ProgramError(
           `a workload yields ${dataText(wait.kind)}: use yield* with the client's methods`,
         );
@@ -316,6 +386,9 @@ export class ScriptClients implements ClientPool<Client> {
       options: { inHistory = true, timeoutMs = 1000 },
     } = wait;
     const { number: lane, cause } = host.machine;
+    this.requested ||= this.phase === 'workload';
+    // The operations of one process of a history never overlap.
+    if (state.pending++ > 0) state.process += this.states.length;
     const id = this.world.nextOperationId();
     const text = trace.string(JSON.stringify({ kind: 'other', description: dataText(input) }));
     const event = trace.add(
@@ -340,10 +413,11 @@ export class ScriptClients implements ClientPool<Client> {
       this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
     let isPending = true;
     state.busyUntilNs = Infinity;
-    const complete = (result: RequestResult): void => {
+    const complete = (result: RequestResult, reason?: string): void => {
       if (!isPending || host.hasEnded) return;
       isPending = false;
-      state.busyUntilNs = scheduler.nowNs;
+      if (--state.pending === 0) state.busyUntilNs = scheduler.nowNs;
+      state.reason = reason;
       cleanUp?.();
       host.enter(trace.length - 1, () => {
         // To a model, undefined means that the response is unknown, which would excuse anything.
@@ -354,7 +428,8 @@ export class ScriptClients implements ClientPool<Client> {
         const returned = { ...call, returnNs: scheduler.nowNs, returnSequence: this.sequence++, outcome };
         if (inHistory) this.operations[index] = returned;
         counts.operations[outcome.status]++;
-        const description = result.status === 'ok' ? dataText(result.response) : result.status;
+        const failure = reason === undefined ? result.status : `${result.status}: ${reason}`;
+        const description = result.status === 'ok' ? dataText(result.response) : failure;
         trace.add(
           Kind.return,
           lane,
@@ -377,6 +452,10 @@ export class ScriptClients implements ClientPool<Client> {
 
 function isOperationWait(wait: { readonly kind: string }): wait is OperationWait {
   return wait.kind === 'operation';
+}
+
+function isProgramWait(wait: { readonly kind: string }): wait is ProgramWait {
+  return wait.kind === 'program';
 }
 
 /** Carries a request to a process's `onRequest`, and its response back. Neither is ever duplicated. */

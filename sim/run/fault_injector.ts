@@ -58,6 +58,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly endpoints: readonly number[];
   readonly network: VirtualNetwork;
   readonly usualLinks: LinkParameters;
+  /** While true, scheduled faults are dropped. The shrinker would otherwise move them into the setup. */
+  isSuspended = false;
   private readonly world: World;
   private readonly services: RegisteredGroup[] = [];
 
@@ -123,7 +125,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     this.faults.parseSchedule(schedule, this.lanes);
     schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
     for (const { atNs, ...action } of schedule)
-      this.world.scheduleFault(atNs, () => this.perform(action, true));
+      this.world.scheduleFault(atNs, () => this.isSuspended || this.perform(action, true));
   }
 
   /** Heals the network and the services' own faults. */
@@ -204,6 +206,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       const isMachine = this.world.endpoints[number] instanceof VirtualMachine;
       if (target === 'client' && owner?.isPrimary === false)
         reject(`c${number} is not a client of ${owner.name}, which is not the scenario's \`primary\`.`);
+      if (target === 'client' && owner?.providesClients === false)
+        reject(
+          `c${number} runs a workload program, so the client faults of ${owner.name} do not apply to it.`,
+        );
       if (target === 'member' && owner?.machines.includes(number) === false)
         reject(`${name} is not a machine of ${owner.name}.`);
       if (selectsTypes && isMachine && this.hooksOf(number)?.hasTypedMessages !== true)

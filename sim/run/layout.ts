@@ -30,7 +30,7 @@ export interface Layout extends Topology {
  * Computes the layout of a run. Throws UsageError if the sizes are not allowed or two machines share a name.
  */
 export function layoutOf(
-  scenario: Pick<CompleteScenario, 'name' | 'machines' | 'primary' | 'clients'>,
+  scenario: Pick<CompleteScenario, 'name' | 'machines' | 'primary' | 'clients' | 'workload'>,
   {
     members: size,
     clients = scenario.clients,
@@ -80,7 +80,8 @@ export function layoutOf(
     });
     const members = machines.slice(0, count);
     register(name, members);
-    return { name, service, members, machines, isPrimary };
+    const providesClients = isPrimary && typeof scenario.workload !== 'object';
+    return { name, service, members, machines, isPrimary, providesClients };
   });
   const primary = groups.find(({ isPrimary }) => isPrimary);
   if (primary === undefined)

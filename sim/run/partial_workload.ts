@@ -16,6 +16,35 @@ const refused = { status: 'fail', message: 'left out of this run', error: null }
  */
 const skippedSleepsMax = 10_000;
 
+/** Follows a client through its operations, and decides which of them run. */
+export class OperationLimit {
+  private readonly kept: readonly KeptOperations[];
+  private count = 0;
+  private rangeIndex = 0;
+  private sleeps = 0;
+
+  constructor(kept: readonly KeptOperations[]) {
+    this.kept = kept;
+  }
+
+  /** Counts the next operation. Returns its earliest start if it is kept, and `ended` after the last range. */
+  admit(): { readonly atNs: number } | 'removed' | 'ended' {
+    const range = this.kept[this.rangeIndex];
+    if (range === undefined) return 'ended';
+    if (++this.count < range.first) {
+      this.sleeps = 0;
+      return 'removed';
+    }
+    if (this.count === range.last) this.rangeIndex++;
+    return range;
+  }
+
+  /** Counts a sleep. Returns whether to skip it, because it comes before a removed operation. */
+  skipsSleep(): boolean {
+    return this.count + 1 < (this.kept[this.rangeIndex]?.first ?? 0) && ++this.sleeps < skippedSleepsMax;
+  }
+}
+
 /**
  * Wraps a client script so that only the given operations run. The script draws the same random values, and
  * each kept range starts at its original time, so removing one operation does not move the others.
@@ -25,23 +54,18 @@ export function* limitOperations(
   operations: readonly KeptOperations[],
   nowNs: () => number,
 ): Script {
-  let number = 0;
-  let rangeIndex = 0;
-  let sleeps = 0;
+  const limit = new OperationLimit(operations);
   let step = operations.length === 0 ? null : script.next();
   while (step !== null && step.done !== true) {
     const wait = step.value;
-    const range = operations[rangeIndex];
+    const admission = isOperation(wait) ? limit.admit() : null;
     let result: unknown = refused;
-    if (!isOperation(wait)) {
-      const skips = wait.kind === 'sleep' && number + 1 < (range?.first ?? 0) && ++sleeps < skippedSleepsMax;
-      result = skips ? undefined : yield wait;
-    } else if (range === undefined) return;
-    else if (++number >= range.first) {
-      if (number === range.first && range.atNs > nowNs()) yield { kind: 'sleep', ns: range.atNs - nowNs() };
-      if (number === range.last) rangeIndex++;
+    if (admission === 'ended') return;
+    if (admission === null) result = wait.kind === 'sleep' && limit.skipsSleep() ? undefined : yield wait;
+    else if (admission !== 'removed') {
+      if (admission.atNs > nowNs()) yield { kind: 'sleep', ns: admission.atNs - nowNs() };
       result = yield wait;
-    } else sleeps = 0;
+    }
     // The script also receives the result of the last kept operation.
     step = script.next(result);
   }

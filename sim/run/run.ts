@@ -2,10 +2,10 @@
  * The runner. Every run has the same phases, whatever its machines execute:
  *
  *     boot          the services start in order, each once the previous one is ready
- *     setup         each service prepares its data before the next one boots
+ *     setup         each service prepares its data before the next one boots, and then the workload does
  *     faults        the workload and the nemesis run until `durationMs`
  *     recovery      all faults are healed, the workload ends, and liveness deadlines run
- *     final reads   the services read their final state
+ *     final reads   the clients and then the services read the final state
  *     checks        the history, the services' properties and the scenario's `check`
  *
  * The same request gives the same run, whether or not it is stopped along the way. Replaying, shrinking and
@@ -43,6 +43,8 @@ import {
 } from './properties.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
+import { setupCompletes, WorkloadPhases } from './workload_phases.ts';
+import { programScript, type WorkloadRuntime } from './workload_program.ts';
 import { World } from './world.ts';
 
 /** Everything that a run is a function of, besides the build. */
@@ -114,6 +116,9 @@ export class Run {
   private readonly request: RunRequest;
   private readonly options: RunOptions;
   private readonly clients: ClientPool<unknown>;
+  private readonly phases: WorkloadPhases;
+  /** Set if the workload is a program. */
+  private readonly program: WorkloadRuntime | undefined;
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
   private woundDown = false;
@@ -156,8 +161,22 @@ export class Run {
       return { ...group, instance };
     });
     this.clients =
-      this.services.find(({ isPrimary }) => isPrimary)?.instance.clients ??
+      this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
+    const program =
+      typeof scenario.workload === 'object' ? scenario.workload.create({ world, injector }) : undefined;
+    this.program = program;
+    this.phases = new WorkloadPhases(
+      world,
+      this.clients,
+      program === undefined
+        ? scenario
+        : {
+            setup: () => programScript(program, 'setup'),
+            finalReads: () => programScript(program, 'finalReads'),
+          },
+    );
+    injector.isSuspended = this.phases.hasSetup;
     this.options = this.services.reduce<RunOptions>(
       (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
       {
@@ -226,7 +245,7 @@ export class Run {
   // --- boot, setup and faults
 
   private *boot(): Script {
-    const { services, world } = this;
+    const { services, world, phases } = this;
     for (const [index, { name, service, members, instance }] of services.entries()) {
       this.awaited = name;
       const machines = this.machines.filter(({ number }) => members.includes(number));
@@ -235,11 +254,14 @@ export class Run {
         if (machine.incarnation === 0) machine.scheduleBoot(world.drawBootDelayNs());
       const isReady = (): boolean =>
         instance.isReady?.() ?? machines.every(({ booting, incarnation }) => !booting || incarnation > 1);
-      if (index < services.length - 1 || service.faultsDuringBoot !== true)
+      if (index < services.length - 1 || service.faultsDuringBoot !== true || phases.hasSetup)
         while (!(yield* until(isReady, 1000)));
       if (instance.setup !== undefined) yield* instance.setup();
     }
+    yield* phases.setup();
     this.awaited = null;
+    if (phases.hasSetupFailed) return world.endFaultsEarly();
+    this.injector.isSuspended = false;
     for (const [name, holds] of Object.entries(this.request.scenario.always ?? {}))
       watchInvariant(world, {
         id: `always/${name}`,
@@ -270,10 +292,12 @@ export class Run {
     if (workload === undefined) return;
     this.clients.start((client, number) => {
       const kept = load?.find((each) => each.client === number);
+      if (typeof workload === 'object')
+        return programScript(this.program as WorkloadRuntime, 'workload', kept?.operations);
       return kept === undefined
         ? workload(client)
         : limitOperations(workload(client), kept.operations, () => this.nowNs);
-    });
+    }, 'workload');
   }
 
   /** Handles all events up to `untilNs`, but not beyond the fault phase. Returns the time that it reached. */
@@ -316,6 +340,8 @@ export class Run {
       this.woundDown = this.clients.finish(windDownMs);
       if (recoveryMs > 0) world.run(this.nowNs + recoveryMs * nsPerMs);
       awaitLiveness();
+      if (this.awaited === null) this.phases.finalReads();
+      this.program?.report();
       for (const { instance } of services) instance.finalReads?.();
     });
   }
@@ -360,6 +386,7 @@ export class Run {
   /** Releases a run that is not going to be closed. */
   dispose(): void {
     for (const { instance } of this.services) instance.dispose?.();
+    this.program?.dispose();
   }
 
   /** Describes the run so far, without the checks that need its end. */
@@ -377,10 +404,15 @@ export class Run {
     const { scenario } = this.request;
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
-    if (scenario.expectsRequests === true && state.idle)
+    if (scenario.expectsRequests === true && state.idle && !this.phases.hasSetupFailed)
       world.report(
         notIdle,
-        msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?'),
+        this.program === undefined
+          ? msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?')
+          : msg(
+              'workload/no-operation',
+              'no client performed an operation: put each call inside client.operation()',
+            ),
       );
     const reports: CheckReport[] = [
       ...services.flatMap(({ instance }) => instance.checkHistory?.() ?? []),
@@ -394,7 +426,9 @@ export class Run {
     const checks = reports.flatMap((report) => report.checks);
     const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
     // These violations come first, because they mean that the scenario did not run as written.
-    const fundamental = found.filter(({ id }) => id === fullySimulated.id || id === readiness.id);
+    const fundamental = found.filter(({ id }) =>
+      [fullySimulated.id, readiness.id, setupCompletes.id].includes(id),
+    );
     const verdict = {
       passed:
         found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
@@ -414,7 +448,7 @@ export class Run {
       options,
       request: { scenario, seed },
     } = this;
-    const unscriptedOperations = [...(this.clients.unscriptedOperations ?? [])];
+    const unscriptedOperations = [...(this.clients.unscriptedOperations ?? []), ...this.phases.operations];
     return {
       build: version,
       scenario: scenario.name,
@@ -459,7 +493,7 @@ export class Run {
   }
 
   private createState(): RunState {
-    const { world, clients, options } = this;
+    const { world, clients, options, phases } = this;
     const [woundDown, summarize] = [() => this.woundDown, () => this.summarize()];
     const services = {};
     // Getters, because a service may compute its state when it is read.
@@ -482,7 +516,9 @@ export class Run {
         return woundDown();
       },
       get idle() {
-        return !clients.hasRequested() && world.notes.length === 0 && options.load === undefined;
+        return (
+          !clients.hasRequested() && world.notes.length === phases.noteCount && options.load === undefined
+        );
       },
       get summary() {
         return summarize();

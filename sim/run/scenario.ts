@@ -12,6 +12,7 @@ import type { Client } from './clients.ts';
 import type { Finding } from './findings.ts';
 import type { ClientNote, LogRecord } from './logs.ts';
 import type { AnyService, Service } from './service.ts';
+import type { WorkloadProgram } from './workload_program.ts';
 
 /** Services by host name. */
 export type Machines = Readonly<Record<string, AnyService>>;
@@ -66,9 +67,16 @@ export interface Scenario<
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
 
-  /** The script that each client runs. Its operations are recorded as the history. */
-  workload?(this: void, client: PrimaryClient): Script;
-  /** The number of clients (default 3 with a workload). */
+  /**
+   * What each client runs: a script, or an async module from `nodeWorkload`. Its operations are recorded as
+   * the history.
+   */
+  readonly workload?: Callback<PrimaryClient, Script> | WorkloadProgram;
+  /** The script that the first client runs before the workload and the faults start. It has 30 s. */
+  setup?(this: void, client: PrimaryClient): Script;
+  /** The script that each client runs after recovery, before the checks. It has 30 s. */
+  finalReads?(this: void, client: PrimaryClient): Script;
+  /** The number of clients (default 3 with a workload, and 1 with only `setup` or `finalReads`). */
   readonly clients?: number;
   /**
    * After the faults, scripts see `client.over` and have this long to finish (default 0: they are stopped).

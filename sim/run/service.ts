@@ -133,7 +133,7 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   readonly state?: State;
   /** The safety properties to check after every event. */
   readonly invariants?: readonly Invariant[];
-  /** Its own workload clients. They are used if it is the primary service. */
+  /** Its own workload clients. They are used if `context.providesClients` is true. */
   readonly clients?: ClientPool<Client>;
   /**
    * What a replay needs in order to get the same instance, such as the knobs that it drew.

@@ -67,6 +67,8 @@ export interface MachineGroup {
   readonly machines: readonly number[];
   /** Whether the workload targets it. */
   readonly isPrimary: boolean;
+  /** Whether the run uses its own `clients`, if it has any: it is primary, and the workload is not a program. */
+  readonly providesClients: boolean;
 }
 
 /**

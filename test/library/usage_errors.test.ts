@@ -40,7 +40,7 @@ it.each([
     '*workload() {}, *nemesis(nemesis) { nemesis.sleep(100); nemesis.crash(1); }',
     'sleep(...) does nothing without yield*',
   ],
-  ["async workload(client) { await client.put('a', '1'); }", 'to be a function* that waits with yield*'],
+  ["async workload(client) { await client.put('a', '1'); }", "or nodeWorkload('./clients.ts')"],
   ["*workload({ etcd }) { yield* etcd.put('ключ', '1'); }", 'found text: write bytes("ключ")'],
   ["*workload({ etcd }) { yield* etcd.txn({ compare: [{ key: '键' }] }); }", 'found text: write bytes("键")'],
   ["*workload({ etcd }) { yield* etcd.put('a', Buffer.from('1')); }", 'expected a byte string'],

@@ -42,6 +42,7 @@ export {
   type ClientPool,
   type FetchOptions,
   refused,
+  type WorkloadPhase,
 } from '../../run/clients.ts';
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
 export { ProgramError } from '../../run/datagrams.ts';
@@ -71,6 +72,7 @@ export type {
   ServiceContext,
   ServiceInstance,
 } from '../../run/service.ts';
+export type { WorkloadProgram } from '../../run/workload_program.ts';
 export type { MachineGroup, World } from '../../run/world.ts';
 export {
   callback,

@@ -18,6 +18,15 @@ const script = z.custom(
   'a function* that waits with yield*',
 );
 
+const scriptOrProgram = z.custom(
+  (value) => script.safeParse(value).success || ('runtime' in Object(value) && 'create' in Object(value)),
+  "a function* that waits with yield*, or nodeWorkload('./clients.ts') for a module whose default export is an async function",
+);
+const phaseScript = z.custom(
+  (value) => script.safeParse(value).success,
+  "a function* that waits with yield* (export an async one from the module of nodeWorkload('./clients.ts'))",
+);
+
 const serviceShape = {
   kind: z.string().min(1),
   members: wholeNumber(1, machinesMax),
@@ -79,7 +88,9 @@ export const scenarioSchema: z.ZodObject = z
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
     links,
-    workload: script,
+    workload: scriptOrProgram,
+    setup: phaseScript,
+    finalReads: phaseScript,
     clients: wholeNumber(0, clientsMax),
     windDownMs: milliseconds,
     model,
@@ -104,14 +115,14 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     workload,
     durationMs = 20_000,
     sometimes = [],
-    clients = workload === undefined ? 0 : 3,
+    clients = workload === undefined ? Number((given.setup ?? given.finalReads) !== undefined) : 3,
   } = given;
   const machines: Machines = given.machines ?? { etcd: etcd() };
   return {
     // A default name does not seed the run, so that renaming the file changes nothing.
     ...(name === undefined && { seedPrefix: '' }),
     // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
-    expectsRequests: workload !== undefined && workload.length > 0,
+    expectsRequests: typeof workload === 'function' ? workload.length > 0 : workload !== undefined,
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,

@@ -56,12 +56,18 @@ const object = {
 
 /**
  * A register: `read`, `write` of a value, and `cas` of [old, new]. A `cas` returns false if the register held
- * another value.
+ * another value. With a `key` in each input it is a key-value store, in which every key starts at `initial`.
  */
 export function registerModel(initial: unknown = null): ObjectModel<unknown> {
   return {
     ...object,
     initial,
+    part: (call) => {
+      const key = object.part(call);
+      // Any other function would be taken for a `cas`, and reported as a violation.
+      if (call.f === 'read' || call.f === 'write' || call.f === 'cas') return key;
+      throw new ModelError(`registerModel expected \`f\` to be read, write or cas, got ${dataText(call)}`);
+    },
     step: (held, { f, value }, output) => {
       if (f === 'read') return output === undefined || same(held, output) ? held : impossible;
       if (f === 'write') return value;

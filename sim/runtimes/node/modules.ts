@@ -595,7 +595,7 @@ export function installGlobals(): SharedGlobals {
 }
 
 /** Runs the program's entry module, in the first turn of its process. */
-export function startProgram(process: NodeProcess, start: ProgramOptions): void {
+export function startProgram(process: NodeProcess, start: ProgramOptions): Readonly<LoadedModule> {
   const modules = new Modules(process, start);
   modulesOf.set(process, modules);
   populateProcessApi(process, modules, start);
@@ -606,8 +606,10 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): void 
     .set('console', consoleOf(process))
     .set('global', global)
     .set('globalThis', global);
-  const { done } = modules.module(start.program);
-  if (!(done instanceof Promise)) return;
+  const module = modules.module(start.program);
+  const { done } = module;
+  if (!(done instanceof Promise)) return module;
   process.isLoading = true;
   done.catch((error: unknown) => process.onUncaught(error)).finally(() => (process.isLoading = false));
+  return module;
 }

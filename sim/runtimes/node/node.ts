@@ -2,8 +2,9 @@
  * The `node` runtime, for unmodified Node programs. The world stays in the caller's thread, and a worker
  * thread executes the programs' code (protocol.ts).
  *
- *     the world's thread   node, supervisor, system_calls, remote_process, session
- *     the worker           thread, process, modules, time, nondeterminism, sockets, connection, fs, calls
+ *     the world's thread   node, supervisor, system_calls, remote_process, session, workload
+ *     the worker           thread, process, modules, time, nondeterminism, sockets, connection, fs, calls,
+ *                          workload_client
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, posix, resolve } from 'node:path';
@@ -82,7 +83,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     mayFail = false,
     absent = [],
   } = checkInput(optionsSchema, options, `node('${program}')`);
-  const file = findProgram(program, new Error().stack);
+  const file = findProgram('node', program, new Error().stack);
   return {
     kind: 'node',
     options: { ...options, program: file },
@@ -106,14 +107,15 @@ export function isNodeService(service: AnyService): service is NodeService {
   return service.kind === 'node';
 }
 
-function findProgram(program: string, stack: string | undefined): string {
+/** Returns the real path of the `program` that `api` was called with. `stack` locates the calling file. */
+export function findProgram(api: string, program: string, stack: string | undefined): string {
   const [, caller] = /^at (?:.*? \()?(.*):\d+:\d+\)?$/.exec(userFrames(stack)[0] ?? '') ?? [];
   const folder =
     caller === undefined ? '.' : dirname(caller.startsWith('file:') ? fileURLToPath(caller) : caller);
   const candidates = [...new Set([resolve(folder, program), resolve(program)])];
   const found = candidates.find((path) => existsSync(path));
   if (found === undefined)
-    throw new UsageError(`node('${program}'): file not found: ${candidates.join(' or ')}.`);
+    throw new UsageError(`${api}('${program}'): file not found: ${candidates.join(' or ')}.`);
   return realpathSync(found);
 }
 

@@ -255,7 +255,8 @@ export class NodeProcess {
   }
 }
 
-function asError(thrown: unknown): Error {
+/** Wraps a thrown value that is not an Error. */
+export function asError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(`${inspect(thrown)} was thrown`);
 }
 

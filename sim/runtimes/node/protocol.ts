@@ -23,6 +23,8 @@ export type Executable =
       readonly program: string;
       readonly args: readonly string[];
       readonly env: Readonly<Record<string, string>>;
+      /** Whether the module exports the functions of a workload. */
+      readonly isWorkload?: boolean;
     }
   | { readonly builtIn: string };
 

@@ -14,7 +14,7 @@ import {
 } from '../../run/process.ts';
 import type { ServiceContext } from '../../run/service.ts';
 import { tcpOf } from '../../run/tcp_bridge.ts';
-import { msg, verbatim } from '../../base/message.ts';
+import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
@@ -24,33 +24,48 @@ const graceNs = 8 * nsPerSecond;
 /** A process that starts this long after the faults were healed is not affected by them. */
 const aftermathNs = 3 * nsPerSecond;
 const linesShown = 5;
+const mayFailHint = msg(
+  'node/may-fail-hint',
+  'If it is meant to exit on such errors and be restarted, pass `mayFail: true` to node().',
+);
 
-/** The runtime of one `node()` service in one run. */
+type RuntimeContext = Pick<ServiceContext, 'world' | 'injector'>;
+
+/** The runtime of one `node()` service or workload in one run. */
 export class NodeRuntime implements Runtime {
   readonly name = 'node';
-  private readonly context: ServiceContext;
+  private readonly context: RuntimeContext;
   private readonly executable: Executable;
   private readonly mayFail: boolean;
+  /** The advice for an uncaught error that a fault may have caused. */
+  private readonly hint: StructuredMessage;
   /** The first failed attempt to reach each address. */
   private readonly attempts = new Map<
     string,
     readonly [caller: number, ...Parameters<Supervisor['unreachable']>]
   >();
 
-  constructor(context: ServiceContext, executable: Executable, mayFail: boolean) {
+  constructor(
+    context: RuntimeContext,
+    executable: Executable,
+    mayFail: boolean,
+    hint: StructuredMessage = mayFailHint,
+  ) {
     this.context = context;
     this.executable = executable;
     this.mayFail = mayFail;
+    this.hint = hint;
   }
 
-  start(host: ProcessHost): Process {
+  /** `createCalls` adds to the process's system calls, or replaces some. */
+  start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
     const bootNs = host.world.scheduler.nowNs;
     const process = new RemoteProcess(host);
     const calls = createSystemCalls(process, (text, options) => host.log(text, options));
     const supervisor: Supervisor = {
       exit: (code, thrown) => {
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
-        if (!this.mayFail) reportExit(host, this.hadFaults(bootNs), code, thrown);
+        if (!this.mayFail) reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
         host.exit(code);
       },
       unreachable: (name, port, ...rest) => {
@@ -60,7 +75,7 @@ export class NodeRuntime implements Runtime {
       },
       outlivedGrace: (handles) => this.reportKill(host, handles),
     };
-    process.start(this.executable, { ...calls, ...supervisor });
+    process.start(this.executable, { ...calls, ...supervisor, ...createCalls?.(process) });
     return {
       onTerminate() {
         host.post(() => process.turn('killAfterGrace'), graceNs);
@@ -129,14 +144,11 @@ export class NodeRuntime implements Runtime {
 function reportExit(
   { world, name: machine }: ProcessHost,
   hadFaults: boolean,
+  hint: StructuredMessage,
   ...[code, thrown]: Parameters<Supervisor['exit']>
 ): void {
   if (thrown !== undefined) {
     const { stack } = thrown;
-    const hint = msg(
-      'node/may-fail-hint',
-      'If it is meant to exit on such errors and be restarted, pass `mayFail: true` to node().',
-    );
     world.report(
       noFailure,
       msg('process/uncaught-error', '{machine} threw {name}: {text}', {

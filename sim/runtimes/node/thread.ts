@@ -9,6 +9,7 @@ import { compileModule, installGlobals, signal, startProgram } from './modules.t
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
+import { startWorkload } from './workload_client.ts';
 
 /** What services add to the worker. */
 export interface WorkerExtensions {
@@ -92,9 +93,8 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       return process.invoke(event[1], event.slice(2));
     case 'start': {
       const { executable } = event[1];
-      return 'builtIn' in executable
-        ? builtIn[executable.builtIn]?.(process)
-        : startProgram(process, executable);
+      if ('builtIn' in executable) return builtIn[executable.builtIn]?.(process);
+      return void (executable.isWorkload === true ? startWorkload : startProgram)(process, executable);
     }
     case 'terminate':
       return signal(process, 'SIGTERM');

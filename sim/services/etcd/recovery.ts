@@ -66,8 +66,9 @@ export class Recovery {
     const { clients, violations, world } = cluster;
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
-    // This partition is not in the fault schedule, so it must not affect other services.
-    if (violations.length === 0 && world.machines === world.shared.sizes.machines)
+    // This partition is not in the fault schedule, so it must not affect other services or a workload program.
+    const { sizes } = world.shared;
+    if (violations.length === 0 && world.machines === sizes.machines && clients.length === sizes.clients)
       this.quorumStall = quorumAlone(cluster, workloadContinues || clients.length === 0);
   }
 
@@ -121,7 +122,7 @@ function windDown(cluster: Cluster, windDownMs: number): boolean {
 }
 
 /** Runs until all pending calls have returned or timed out. */
-function waitForPendingCalls(cluster: Cluster): void {
+export function waitForPendingCalls(cluster: Cluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
   const { nowNs } = cluster.world.scheduler;
   if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());

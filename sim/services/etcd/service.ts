@@ -21,7 +21,7 @@ import { withPrefix } from './client_actor.ts';
 import { clientRules } from './client_rules.ts';
 import { Cluster } from './cluster.ts';
 import { etcdFaults } from './faults/index.ts';
-import { Recovery } from './recovery.ts';
+import { Recovery, waitForPendingCalls } from './recovery.ts';
 import { checkClusterHistory } from './history_checks.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './knobs.ts';
 import { LivenessChecker } from './liveness.ts';
@@ -143,7 +143,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     faults: etcdFaults,
     bugs: bugIds,
     clientRules,
-    create({ world, worldSeed, injector, parameters, isPrimary, members: { length } }) {
+    create({ world, worldSeed, injector, parameters, providesClients, members: { length } }) {
       if (!(world instanceof World))
         throw new UsageError(
           'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
@@ -151,7 +151,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
       if (parameters.knobs !== undefined) checkKnobs(parameters.knobs);
       const cluster = new Cluster(world, injector, {
         members: length,
-        clients: isPrimary ? world.sizes.clients : 0,
+        clients: providesClients ? world.sizes.clients : 0,
         spares: spares ?? 0,
         sparesTakeOver,
         bugs: new Set(parameters.bugs?.filter(isBugId)),
@@ -237,8 +237,11 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
 
 function clientsOf(cluster: Cluster, recovery: Recovery, prefix: string): ClientPool<WorkloadClient> {
   return {
-    start(workload) {
+    start(workload, phase) {
+      if (phase === 'finalReads') waitForPendingCalls(cluster);
       for (const client of cluster.clients) {
+        // Requests of the setup do not count.
+        client.hasRequested = false;
         const { workloadClient, number } = client;
         client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
       }

@@ -14,13 +14,16 @@ import { clusterOf, type EtcdInstance, type EtcdService } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { GatewayRecorder } from './recorder.ts';
 
-/** Makes each member serve gRPC and HTTP on port 2379, if the scenario has other services. It needs Node. */
+/**
+ * Makes each member serve gRPC and HTTP on port 2379, if the scenario has other services or a workload
+ * program. It needs Node.
+ */
 export function withGateway(service: EtcdService): EtcdService {
   return {
     ...service,
     create(context) {
       const instance = service.create(context);
-      return context.world.sizes.machines === context.machines.length
+      return context.world.sizes.machines === context.machines.length && context.providesClients
         ? instance
         : addGateways(instance, clusterOf(context));
     },

@@ -1,0 +1,50 @@
+/** The API that an async workload gets. workload_client.ts implements it. */
+import type { Client, refused, RequestOptions, RequestResult } from '../../run/clients.ts';
+
+/**
+ * The argument of the functions that a `nodeWorkload` module exports. Import it with `import type`, because
+ * the module runs inside the simulation.
+ *
+ * @example
+ * import type { AsyncClient } from 'detcd';
+ *
+ * export default async function (client: AsyncClient): Promise<void> {
+ *   while (!client.over) {
+ *     await client.operation({ f: 'read' }, async (signal) => {
+ *       const response = await fetch('http://store/', { signal });
+ *       return response.ok ? response.text() : client.refused;
+ *     });
+ *     await client.sleep(100);
+ *   }
+ * }
+ */
+export interface AsyncClient extends Pick<Client, 'number' | 'random' | 'note'> {
+  /**
+   * True when the workload should return. After that, it has `windDownMs` to finish. An operation that it
+   * starts any later never runs and never resolves.
+   */
+  readonly over: boolean;
+  /** What an operation's function returns if the operation certainly had no effect. */
+  readonly refused: typeof refused;
+  /**
+   * Calls `perform` and records it as one operation of the history. The model gets `input`, and the value of
+   * `perform` as the output (null for undefined). Both must be plain data. The result never rejects:
+   *
+   * - `ok`: `perform` resolved.
+   * - `refused`: it resolved to `client.refused`, or the shrinker removed the operation.
+   * - `unknown`: it threw, or `timeoutMs` passed and `signal` was aborted. It may still take effect.
+   *
+   * Operations may overlap. Invalid arguments, and a ReferenceError in `perform`, abort the run with a
+   * UsageError.
+   */
+  readonly operation: <Value>(
+    input: unknown,
+    perform: (signal: AbortSignal) => PromiseLike<Value>,
+    options?: RequestOptions,
+  ) => Promise<RequestResult<Exclude<Value, symbol>>>;
+  /**
+   * Waits for `ms` milliseconds of virtual time, and at least 1. The shrinker can skip this wait, but not a
+   * `setTimeout`.
+   */
+  readonly sleep: (ms: number) => Promise<void>;
+}

@@ -1,0 +1,166 @@
+/** Async workloads, as the world's thread sees them. The worker's side is workload_client.ts. */
+import * as z from 'zod';
+import { checkInput, UsageError } from '../../base/input.ts';
+import { msg } from '../../base/message.ts';
+import type { PendingOperation, RequestOptions, RequestResult, WorkloadPhase } from '../../run/clients.ts';
+import { fullySimulated, type ProcessHost } from '../../run/process.ts';
+import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload_program.ts';
+import { Kind, logLevelNames } from '../../trace/kinds.ts';
+import { findProgram, type NodeOptions } from './node.ts';
+import type { CallbackId } from './protocol.ts';
+import type { RemoteProcess } from './remote_process.ts';
+import { sessionOf } from './session.ts';
+import { NodeRuntime } from './supervisor.ts';
+import type { SystemCalls } from './system_calls.ts';
+
+/** Options of `nodeWorkload`. They mean the same as for `node`. */
+export type NodeWorkloadOptions = Pick<NodeOptions, 'env' | 'absent'>;
+
+const optionsSchema = z
+  .strictObject({ env: z.record(z.string(), z.string()), absent: z.array(z.string()) })
+  .partial();
+
+/**
+ * A workload that is an async function. Each client runs the module as a Node process on a machine of its
+ * own, so the module can use `fetch` and any npm client. It exports functions that take an `AsyncClient`:
+ *
+ * - The default export is the workload, which every client runs while faults are injected.
+ * - `setup` (optional) runs on the first client, before the faults.
+ * - `finalReads` (optional) runs on every client, after recovery.
+ *
+ * The path is relative to the calling file, or else to the working directory. Throws UsageError if the file
+ * does not exist or an option is invalid.
+ *
+ * @example
+ * import { node, nodeWorkload, scenario } from 'detcd';
+ * import { registerModel } from 'detcd/checkers';
+ *
+ * export default scenario({
+ *   machines: { store: node('./store.ts', { count: 3 }) },
+ *   workload: nodeWorkload('./clients.ts'),
+ *   model: registerModel(),
+ * });
+ */
+export function nodeWorkload(program: string, options: NodeWorkloadOptions = {}): WorkloadProgram {
+  checkInput(z.object({ program: z.string().min(1) }), { program }, 'nodeWorkload()');
+  const { env = {}, absent = [] } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
+  const file = findProgram('nodeWorkload', program, new Error().stack);
+  return {
+    runtime: 'node',
+    create(context): WorkloadRuntime {
+      const session = sessionOf(context.world);
+      session.compile(file);
+      context.world.declare(fullySimulated);
+      const executable = { program: file, args: [], env, isWorkload: true };
+      const runtime = new NodeRuntime(context, executable, false, failureHint);
+      const processes = new WeakMap<ProcessHost, WorkloadProcess>();
+      return {
+        run(host, phase, client) {
+          const process = processes.get(host) ?? new WorkloadProcess(runtime, host);
+          processes.set(host, process);
+          process.run(phase, client);
+          return () => process.command('over', phase);
+        },
+        report: () => runtime.reportUnreachable(absent),
+        dispose: () => session.close(),
+      };
+    },
+  };
+}
+
+const failureHint = msg(
+  'node/workload-failure-hint',
+  'If faults may make this call fail, put it inside client.operation().',
+);
+
+/** What the world's thread tells a workload's process. */
+export type WorkloadCommand =
+  readonly ['run', WorkloadPhase, number: number] | readonly ['over', WorkloadPhase];
+
+/** The calls that a workload's process has besides its system calls. */
+export interface WorkloadCalls {
+  onCommand(callback: CallbackId<WorkloadCommand>): void;
+  /** See `ProgramClient.operation`. `start` also identifies the operation. */
+  operation(
+    phase: WorkloadPhase,
+    input: unknown,
+    options: RequestOptions,
+    start: CallbackId,
+    then: CallbackId<[RequestResult['status']]>,
+  ): void;
+  complete(operation: CallbackId, ...outcome: Parameters<PendingOperation['complete']>): void;
+  sleep(phase: WorkloadPhase, ms: number, then: CallbackId): void;
+  note(phase: WorkloadPhase, topic: string, data: unknown): void;
+  finish(phase: WorkloadPhase): void;
+  /** Aborts the run with a UsageError. */
+  rejectUsage(message: string): void;
+}
+
+/** One client's process. */
+class WorkloadProcess {
+  private readonly clients = new Map<WorkloadPhase, ProgramClient>();
+  private send: ((...command: WorkloadCommand) => void) | undefined;
+  private readonly host: ProcessHost;
+
+  constructor(runtime: NodeRuntime, host: ProcessHost) {
+    this.host = host;
+    runtime.start(host, (process) => ({ ...this.createCalls(process), ...httpCallsAsLogs(host) }));
+  }
+
+  run(phase: WorkloadPhase, client: ProgramClient): void {
+    this.clients.set(phase, client);
+    this.command('run', phase, client.number);
+  }
+
+  command(...command: WorkloadCommand): void {
+    if (!this.host.hasEnded) this.send?.(...command);
+  }
+
+  private createCalls(process: RemoteProcess): WorkloadCalls {
+    const { clients } = this;
+    const pending = new Map<CallbackId, PendingOperation['complete']>();
+    return {
+      onCommand: (callback) => (this.send = (...command) => process.invoke(callback, ...command)),
+      operation: (phase, input, options, start, then) =>
+        clients.get(phase)?.operation(
+          input,
+          options,
+          (complete) => {
+            pending.set(start, complete);
+            process.invoke(start);
+          },
+          (status) => {
+            pending.delete(start);
+            process.invoke(then, status);
+          },
+        ),
+      complete: (operation, ...outcome) => pending.get(operation)?.(...outcome),
+      sleep: (phase, ms, then) => clients.get(phase)?.sleep(ms, () => process.invoke(then)),
+      note: (phase, topic, data) => clients.get(phase)?.note(topic, data),
+      finish: (phase) => clients.get(phase)?.finish(),
+      rejectUsage(message) {
+        throw new UsageError(message);
+      },
+    };
+  }
+}
+
+/**
+ * Other programs' HTTP and gRPC calls are traced as operations. A client's are parts of the operations that it
+ * declares, so they are only shown as log lines of the trace.
+ */
+function httpCallsAsLogs({
+  world,
+  machine,
+}: ProcessHost): Pick<SystemCalls, 'beginOperation' | 'endOperation'> {
+  const { trace } = world;
+  const requests = new Map<number, string>();
+  return {
+    beginOperation: (key, description) => void requests.set(key, description),
+    endOperation(key, _, description) {
+      const text = trace.string(`${requests.get(key)}: ${description}`);
+      requests.delete(key);
+      trace.add(Kind.log, machine.number, machine.cause, logLevelNames.indexOf('debug'), text);
+    },
+  };
+}

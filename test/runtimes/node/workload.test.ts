@@ -1,0 +1,201 @@
+/** Async workloads. The modules are CommonJS, which needs no bundling, and use `http`, which loads fast. */
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { registerModel } from '../../../sim/api/checkers.ts';
+import { etcd, node, nodeWorkload, replay, run, type Scenario, shrink } from '../../../sim/api/library.ts';
+import type { ClientNote } from '../../../sim/run/logs.ts';
+import { project } from './project.ts';
+
+/** A register that a restart erases. It never responds to `/hang`. */
+const store = `let held = 'null';
+  require('http').createServer(({ url }, response) => {
+    if (url.startsWith('/write/')) held = url.slice(7);
+    if (url !== '/hang') response.end(held);
+  }).listen(80);`;
+
+const prelude = `const { once } = require('events'), { json } = require('stream/consumers');
+  const get = (path) => once(require('http').get('http://store' + path), 'response').then(([r]) => json(r));
+  const read = (client) => client.operation({ f: 'read' }, () => get('/'));
+  const write = (client, value) => client.operation({ f: 'write', value }, () => get('/write/' + value));
+`.replaceAll('\n', ' ');
+
+/** Runs the module on one client, by default without faults. */
+function runClients(module: string, fields: Scenario = {}) {
+  const folder = project({ 'store.cjs': store, 'clients.cjs': `${prelude}\n${module}` });
+  const notes: ClientNote[] = [];
+  const result = run({
+    machines: { store: node(join(folder, 'store.cjs')) },
+    workload: nodeWorkload(join(folder, 'clients.cjs'), { env: { NAME: 'given' } }),
+    clients: 1,
+    durationMs: 3000,
+    nemesis: { faults: [] },
+    check: (state) => void notes.splice(0, Infinity, ...state.notes),
+    ...fields,
+  });
+  return { result, violations: result.violations, notes, data: notes.map(({ data }) => data) };
+}
+
+const killAt = (ms: number): Scenario => ({
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(ms);
+    nemesis.kill('store');
+    nemesis.restart('store');
+  },
+});
+
+it('an operation is ok, refused, or unknown after an error or a timeout', () => {
+  const { result, data } = runClients(`module.exports = async (client) => {
+    let signal;
+    client.note('result', await write(client, 1));
+    client.note('result', await client.operation('a', async () => client.refused));
+    client.note('result', await client.operation('b', async () => { throw new Error('lost'); }));
+    client.note('result', await client.operation('c', (s) => ((signal = s), get('/hang')), { timeoutMs: 50 }));
+    client.note('seen', [signal.aborted, process.env.NAME]);
+  };`);
+  expect(data).toEqual([
+    { status: 'ok', response: 1 },
+    { status: 'refused' },
+    { status: 'unknown' },
+    { status: 'unknown' },
+    [true, 'given'],
+  ]);
+  // The HTTP requests inside the operations are not counted again.
+  expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
+});
+
+it('overlapping operations are linearizable, and replay exactly', () => {
+  const { result } = runClients(
+    `module.exports = async (client) => {
+      for (let i = 0; i < 3; i++) await Promise.all([write(client, client.random.below(1e6)), read(client)]);
+    };`,
+    { clients: 2, model: registerModel() },
+  );
+  expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 12 } } });
+  expect(replay(result).differences).toEqual([]);
+});
+
+it('the model finds a lost write, and the shrinker removes the other operations', () => {
+  const { result } = runClients(
+    `module.exports = async (client) => {
+      await read(client);
+      await write(client, 1);
+      for (;;) { await client.sleep(400); await read(client); }
+    };`,
+    { ...killAt(1000), durationMs: 2000, model: registerModel() },
+  );
+  expect(result.violations).toMatchObject([{ id: 'history/linearizability' }]);
+  const { summary, faultSchedule } = shrink(result);
+  expect(summary.operations).toEqual({ ok: 2, fail: 0, unknown: 0 });
+  expect(faultSchedule.map(({ kind }) => kind)).toContain('kill');
+});
+
+it('a client keeps its process from the setup to the final reads, and its workload stops in between', () => {
+  const { violations, notes } = runClients(
+    `let writes = 0;
+    exports.setup = async (client) => { await client.sleep(300); await write(client, ++writes); client.note('setup', 0); };
+    exports.default = async (client) => {
+      client.note('workload', writes);
+      for (;;) { await write(client, 7); writes++; await client.sleep(1000); }
+    };
+    exports.finalReads = async (client) => client.note('final', [writes, await read(client)]);`,
+    { clients: 2 },
+  );
+  const seven = { status: 'ok', response: 7 };
+  expect(violations).toEqual([]);
+  expect(notes.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([0, 1, [5, seven]]);
+  expect(notes.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([0, [4, seven]]);
+  expect(notes[0]?.topic).toBe('setup');
+});
+
+it('a workload sees `over`, and can use `windDownMs` to finish', () => {
+  const { result } = runClients(
+    `module.exports = async (client) => {
+      while (!client.over) await new Promise((resolve) => setTimeout(resolve, 500));
+      await write(client, 1);
+    };`,
+    { windDownMs: 2000, check: ({ woundDown }) => woundDown },
+  );
+  expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 1 } } });
+});
+
+it('the default nemesis leaves the processes of the clients alone', () => {
+  const { result, data } = runClients(
+    `module.exports = async (client) => {
+      client.note('start', 0);
+      for (;;) { await read(client); await client.sleep(2000); }
+    };`,
+    { nemesis: { faults: ['crash', 'kill', 'pause'] }, durationMs: 20_000 },
+  );
+  expect(result.faultSchedule.length).toBeGreaterThan(4);
+  expect(result.faultSchedule.filter((fault) => 'member' in fault && fault.member !== 1)).toEqual([]);
+  expect(data).toEqual([0]);
+});
+
+it('it runs against etcd, in place of the built-in clients', () => {
+  const { violations, data } = runClients(
+    `module.exports = async (client) => client.note('version', await client.operation('version', () =>
+      once(require('http').get('http://etcd:2379/version'), 'response').then(([r]) => r.statusCode)));`,
+    { machines: { etcd: etcd() } },
+  );
+  expect(violations).toEqual([]);
+  expect(data).toEqual([{ status: 'ok', response: 200 }]);
+});
+
+describe('a workload that tests nothing fails', () => {
+  it('if its operations always throw, with the error', () => {
+    const { violations } = runClients(`module.exports = async (client) => {
+      for (;;) { await client.operation('a', async () => null.x); await client.sleep(1000); }
+    };`);
+    const reason: unknown = expect.stringContaining('TypeError');
+    expect(violations).toMatchObject([
+      { id: 'workload/progress', details: [{ messageId: 'workload/last-error', fields: { reason } }] },
+    ]);
+  });
+
+  it('if it calls the wrong port', () => {
+    const { violations } = runClients(`module.exports = (client) =>
+      client.operation('a', () => once(require('net').connect(81, 'store'), 'connect'));`);
+    expect(violations).toMatchObject([{ messageId: 'node/unanswered', fields: { address: 'store:81' } }]);
+  });
+
+  it('if it performs no operation', () => {
+    const { violations } = runClients(`module.exports = () => get('/');`);
+    expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
+  });
+
+  it('if its setup throws, with the line', () => {
+    const { violations } = runClients(`exports.default = read;
+      exports.setup = async () => { throw new Error('no table'); };`);
+    expect(violations[0]).toMatchObject({ id: 'workload/setup', location: { file: 'clients.cjs', line: 3 } });
+  });
+
+  it('if its final reads throw, even with a handler for rejections', () => {
+    const { violations } = runClients(`exports.default = read;
+      process.on('unhandledRejection', () => {});
+      exports.finalReads = async () => require('assert').equal(1, 2);`);
+    expect(violations.map(({ id }) => id)).toContain('workload/final-reads');
+  });
+
+  it.each([
+    ['async (client) => { read(client); }', /clients.cjs:1: `workload` returned before .* await missing/],
+    ['async (client) => { for (;;) read(client); }', /1000 operations .* await missing/],
+    ['async (client) => { setTimeout(() => read(client), 9); }', /starts after `workload` has returned/],
+    ["(client) => client.operation(1, () => { get('/'); })", /clients.cjs:2: .* must return a Promise/],
+    ["(client) => client.operation(1, get('/'))", /clients.cjs:2: expected a function/],
+    ['(client) => client.operation(1, async () => typo)', /clients.cjs:2: ReferenceError: typo/],
+    ['(client) => client.operation(1, async () => new Date())', /clients.cjs:2: .* got a Date/],
+    ["(client) => client.operation(1, () => fetch('http://store'))", /got a Response. Throw unless/],
+    ["(client) => client.operation(1, () => get('/'), { timeout: 1 })", /Did you mean timeoutMs/],
+    ['(client) => client.sleep()', /clients.cjs:2: client.sleep\(\)/],
+    ['function* () {}', /clients.cjs: expected `export default async function/],
+    ['{ default: read, finalRead: read }', /`finalRead`. Did you mean finalReads/],
+  ])('with a usage error: %s', (exported, error) => {
+    expect(() => runClients(`module.exports = ${exported};`)).toThrow(error);
+  });
+});
+
+it('an inline async function is rejected with the fix', () => {
+  for (const field of ['workload', 'setup', 'finalReads'])
+    expect(() => run({ [field]: async () => undefined })).toThrow(/nodeWorkload\('.\/clients.ts'\)/);
+  expect(() => runClients('', { *setup() {} })).toThrow(/export `setup` from that module/);
+});
