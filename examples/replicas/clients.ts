@@ -5,7 +5,8 @@ export default async function (client: AsyncClient) {
   for (let i = 0; !client.over; i++) {
     const [replica, key] = [client.random.between(1, 3), client.random.pick(['x', 'y'])];
     const value = client.random.chance(1, 2) ? `${client.number}-${i}` : undefined;
-    await client.operation({ f: value ? 'write' : 'read', key, value }, async (signal) => {
+    const input = value ? { f: 'write', key, value } : { f: 'read', key };
+    await client.operation(input, async (signal) => {
       const request = { method: value ? 'PUT' : 'GET', body: JSON.stringify(value), signal };
       const response = await fetch(`http://store-${replica}/${key}`, request);
       if (!response.ok) throw new Error(`status ${response.status}`); // It may still take effect.
