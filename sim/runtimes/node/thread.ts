@@ -94,7 +94,8 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
     case 'start': {
       const { executable } = event[1];
       if ('builtIn' in executable) return builtIn[executable.builtIn]?.(process);
-      return void (executable.isWorkload === true ? startWorkload : startProgram)(process, executable);
+      if (executable.isWorkload === true) return startWorkload(process, executable);
+      return void startProgram(process, executable);
     }
     case 'terminate':
       return signal(process, 'SIGTERM');
