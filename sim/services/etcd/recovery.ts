@@ -67,8 +67,9 @@ export class Recovery {
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
     // The quorum check partitions the network without recording that in the fault schedule. Run it only if
-    // etcd is the only service, so that the partition cannot affect other services.
-    if (violations.length === 0 && world.machines === world.shared.sizes.machines)
+    // etcd is the only service and has its own clients, so that the partition cannot affect other programs.
+    const { sizes } = world.shared;
+    if (violations.length === 0 && world.machines === sizes.machines && clients.length === sizes.clients)
       this.quorumStall = quorumAlone(cluster, workloadContinues || clients.length === 0);
   }
 
@@ -122,7 +123,7 @@ function windDown(cluster: Cluster, windDownMs: number): boolean {
 }
 
 /** Runs until all pending calls have returned or timed out. */
-function waitForPendingCalls(cluster: Cluster): void {
+export function waitForPendingCalls(cluster: Cluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
   const { nowNs } = cluster.world.scheduler;
   if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
