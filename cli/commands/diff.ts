@@ -75,6 +75,7 @@ function headerDifferences(a: RunInfo, b: RunInfo): string[] {
   addDifference('seed', a.seed, b.seed);
   addDifference('duration', durationText(a.options.durationMs), durationText(b.options.durationMs));
   addDifference('injected bugs', a.options.bugs.join(', ') || 'none', b.options.bugs.join(', ') || 'none');
+  addDifference('input', a.input ?? 'none', b.input ?? 'none');
   for (const option of ['members', 'clients', 'load', 'imported', 'source'] as const) {
     addDifference(option, formatOption(a.options[option]), formatOption(b.options[option]));
   }

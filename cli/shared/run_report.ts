@@ -43,6 +43,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
     [
       ...statisticRows(info),
       ...knobRows(info, verbose),
+      ...(info.input === undefined ? [] : [wrappedRow('input', info.input)]),
       ...diskRows(info, verbose),
       ...rows,
       ...goalRows(info, verbose),

@@ -52,8 +52,8 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
 }
 
 /** A name from `detcd list`, the path of a scenario's file, or the scenario itself. */
-export type ScenarioInput<Of extends Machines = Machines, Primary extends string = string> =
-  string | Scenario<Of, Primary>;
+export type ScenarioInput<Of extends Machines = Machines, Primary extends string = string, Input = unknown> =
+  string | Scenario<Of, Primary, Input>;
 
 /** Options of `run`. */
 export interface RunOptions extends RunOverrides {
@@ -120,8 +120,8 @@ export interface ShrunkRun extends Run {
  * const result = run({ machines: { api: node('./api.ts') } }, { seed: 7 });
  * if (!result.passed) result.save('runs/api-7');
  */
-export function run<Of extends Machines = DefaultMachines, Primary extends string = string>(
-  scenario: ScenarioInput<Of, Primary>,
+export function run<Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+  scenario: ScenarioInput<Of, Primary, Input>,
   options: RunOptions = {},
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');

@@ -57,7 +57,7 @@ export function scenarioNamed(name: string): CompleteScenario {
 
 /** The request that replays a trace, without its scenario and imported directories. */
 export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
-  const { members, clients, durationMs, bugs, load, knobs = {} } = info.options;
+  const { members, clients, durationMs, bugs, load, inputPath, knobs = {} } = info.options;
   return {
     seed: info.seed,
     members,
@@ -67,6 +67,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     knobs,
     faultSchedule: info.faultSchedule,
     ...(load === undefined ? {} : { load }),
+    ...(inputPath && { inputPath }),
   };
 }
 

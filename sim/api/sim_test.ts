@@ -90,14 +90,14 @@ const goalSeedsMin = 10;
  * });
  */
 export interface SimTest {
-  <Of extends Machines = DefaultMachines, Primary extends string = string>(
+  <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
     name: string,
-    test: SimTestOptions & Scenario<Of, Primary>,
+    test: SimTestOptions & Scenario<Of, Primary, Input>,
   ): void;
-  <Of extends Machines = DefaultMachines, Primary extends string = string>(
+  <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
     name: string,
     options: SimTestOptions,
-    scenario: Scenario<Of, Primary>,
+    scenario: Scenario<Of, Primary, Input>,
   ): void;
 }
 

@@ -44,13 +44,25 @@ export interface NemesisOptions {
    * roles.
    */
   readonly faults?: readonly FaultFamily[];
-  /** The names of the machines and groups to target (default: all services). */
+  /**
+   * The names of the machines and groups to target. The default is all services, but a stub gets only its own
+   * faults, and the workload's clients get none.
+   */
   readonly machines?: readonly string[];
+  /**
+   * The names of the machines and groups never to target, such as a load generator. A fault that targets
+   * another machine can still partition or slow the links between the two.
+   */
+  readonly exempt?: readonly string[];
 }
 
 /** Validates `NemesisOptions`. Names are checked when the nemesis starts. */
 export const nemesisOptionsSchema = z
-  .strictObject({ faults: z.array(z.enum(faultFamilies)), machines: z.array(z.string()).min(1) })
+  .strictObject({
+    faults: z.array(z.enum(faultFamilies)),
+    machines: z.array(z.string()).min(1),
+    exempt: z.array(z.string()),
+  })
   .partial();
 
 /** A fault that the default nemesis can start and later heal. */
@@ -80,15 +92,23 @@ interface Disruption {
  * });
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
-  const { faults = faultFamilies, machines } = checkInput(nemesisOptionsSchema, options, 'nemesis');
+  const {
+    faults = faultFamilies,
+    machines,
+    exempt = [],
+  } = checkInput(nemesisOptionsSchema, options, 'nemesis');
   return function* (nemesis) {
     const { random } = nemesis;
-    const all = targetsOf(nemesis, machines);
+    const exempted = resolveNames(nemesis, 'exempt', exempt);
+    const all = resolveNames(nemesis, 'machines', machines).filter((each) => !exempted.includes(each));
+    const generic = machines === undefined ? all.filter((each) => !nemesis.isExempt(each)) : all;
     const possible = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)]
       .filter(({ family }) => faults.includes(family))
-      .map(({ start, appliesTo }) => ({
+      .map(({ family, start, appliesTo }) => ({
         start,
-        targets: all.filter((each) => appliesTo?.(nemesis, each, options) ?? true),
+        targets: (family === 'service' ? all : generic).filter(
+          (each) => appliesTo?.(nemesis, each, options) ?? true,
+        ),
       }))
       .filter(({ targets }) => targets.length > 0);
     if (possible.length === 0) return;
@@ -124,13 +144,17 @@ function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
   return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
 }
 
-/** Resolves `NemesisOptions.machines`. Throws a UsageError that names the field. */
-function targetsOf(nemesis: Nemesis, names: readonly string[] | undefined): number[] {
+/** Resolves a field of `NemesisOptions`. Throws a UsageError that names the field. */
+function resolveNames(
+  nemesis: Nemesis,
+  field: 'machines' | 'exempt',
+  names: readonly string[] | undefined,
+): number[] {
   try {
     return nemesis.machines(names);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`\`nemesis.machines\`: ${error.message}`, ['nemesis', 'machines']);
+    throw new UsageError(`\`nemesis.${field}\`: ${error.message}`, ['nemesis', field]);
   }
 }
 

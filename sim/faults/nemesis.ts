@@ -75,6 +75,7 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
   hasReached(goal: string): boolean;
+  isExempt(machine: number): boolean;
   /** Validates, applies and records a fault. Returns false if nothing was done. */
   apply(action: AnyAction): boolean;
 }
@@ -221,6 +222,11 @@ export class Nemesis implements VerbHost {
   /** Whether the member is a non-voting learner. */
   isLearner(member: MachineRef): boolean {
     return this.groupOf(member)?.isLearner(this.machine(member)) ?? false;
+  }
+
+  /** Whether the machine's service is exempt from generic faults by default, as a stub is. */
+  isExempt(machine: MachineRef): boolean {
+    return this.host.isExempt(this.machine(machine));
   }
 
   /** Returns a read-only view of the machine's disk. */

@@ -93,8 +93,9 @@ export interface ClientPool<ScriptClient> {
   start(workload: (client: ScriptClient, number: number) => Script): void;
   /**
    * Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`.
+   * A client that is retrying has `deadlineMs` to get a response.
    */
-  finish(windDownMs: number): boolean;
+  finish(windDownMs: number, deadlineMs: number): boolean;
   /** Whether any script did more than sleep. */
   hasRequested(): boolean;
   /** The operations for the scenario's `model`. */
@@ -194,7 +195,7 @@ export class ScriptClients implements ClientPool<Client> {
     for (const machine of this.machines) machine.scheduleBoot(this.world.drawBootDelayNs());
   }
 
-  finish(windDownMs: number): boolean {
+  finish(windDownMs: number, deadlineMs: number): boolean {
     if (this.workload === null) return false;
     const { states, world } = this;
     const startNs = world.scheduler.nowNs;
@@ -202,11 +203,11 @@ export class ScriptClients implements ClientPool<Client> {
     const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasResponse;
     world.run(world.scheduler.nowNs + progressMs * nsPerMs, () => !states.some(isWaiting));
     // A client that only slept was not waiting for the system.
-    const clients = states.flatMap((state, i) =>
-      isWaiting(state) && state.busyUntilNs > startNs ? [`c${i + 1}`] : [],
-    );
+    const isRetrying = (state: ClientState): boolean => isWaiting(state) && state.busyUntilNs > startNs;
+    if (states.some(isRetrying)) world.run(startNs + deadlineMs * nsPerMs, () => !states.some(isRetrying));
+    const clients = states.flatMap((state, i) => (isRetrying(state) ? [`c${i + 1}`] : []));
     if (clients.length > 0) {
-      const fields = { clients, seconds: progressMs / 1000 };
+      const fields = { clients, seconds: deadlineMs / 1000 };
       world.report(
         progress,
         msg(

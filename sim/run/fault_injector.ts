@@ -23,6 +23,11 @@ export interface FaultHooks<Verbs = unknown> {
   /** What the service's own faults receive as their first argument. */
   readonly faultContext?: unknown;
   /**
+   * Whether it stands for something that is not under test, as a stub does (default false). The default nemesis
+   * then injects only the service's own faults, unless `nemesis.machines` names it.
+   */
+  readonly exempt?: boolean;
+  /**
    * Its current members and leader (default: the machines that boot, and the status that their processes
    * set).
    */
@@ -255,6 +260,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   resolve(name: string): readonly number[] {
     return this.world.dns.resolve(name);
+  }
+
+  isExempt(machine: number): boolean {
+    return this.hooksOf(machine)?.exempt === true;
   }
 
   diskPolicy(member: number): DiskPolicy {

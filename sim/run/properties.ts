@@ -13,11 +13,11 @@ import {
   type Violation,
 } from '../trace/violation.ts';
 import { evaluate, type Failure } from './findings.ts';
+import { livenessDeadlineMs } from './recovery.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import type { CheckReport, Invariant } from './service.ts';
 import type { World } from './world.ts';
 
-const defaultDeadlineMs = 30_000;
 const modelStepsMax = 5_000_000;
 
 /** Returns the first failure of a property's function, counting those in the reports that it returns. */
@@ -51,10 +51,11 @@ function asFinding(result: unknown): unknown {
 /** Starts the deadlines of `eventually` now. Returns a function that runs the world until all are decided. */
 export function watchLiveness(
   world: World,
-  { eventually = {} }: CompleteScenario,
+  { eventually = {}, durationMs }: CompleteScenario,
   state: RunState,
 ): () => void {
   const pending = new Set(Object.keys(eventually));
+  const defaultDeadlineMs = livenessDeadlineMs(world, durationMs);
   for (const [name, given] of Object.entries(eventually)) {
     const { holds, withinMs = defaultDeadlineMs } = typeof given === 'function' ? { holds: given } : given;
     const property = {

@@ -29,6 +29,7 @@ import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './clients.ts';
 import { FaultInjector } from './fault_injector.ts';
+import { DrawnInput } from './input.ts';
 import { layoutOf, type ServiceGroup } from './layout.ts';
 import { VirtualMachine } from './machine.ts';
 import { limitOperations } from './partial_workload.ts';
@@ -41,7 +42,8 @@ import {
   watchLiveness,
   withEvidence,
 } from './properties.ts';
-import type { CompleteScenario, RunState } from './scenario.ts';
+import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
+import type { CompleteScenario, RunState, WithInput } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
 import { World } from './world.ts';
 
@@ -67,6 +69,11 @@ export function runScenario(
 /** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
 export function openRun(request: RunRequest): Run {
   return deterministic(() => new Run(request));
+}
+
+/** The string from which all random streams of a run derive. */
+export function worldSeedOf({ scenario, seed }: RunRequest): string {
+  return `${scenario.seedPrefix ?? scenario.name}/${seed}`;
 }
 
 /** Shorter than the grace period after a violation, so that no slice runs past an early end. */
@@ -113,6 +120,7 @@ export class Run {
   readonly state: RunState;
   private readonly request: RunRequest;
   private readonly options: RunOptions;
+  private readonly input: DrawnInput | undefined;
   private readonly clients: ClientPool<unknown>;
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
@@ -120,17 +128,19 @@ export class Run {
   private bootOutlastedFaults = false;
 
   constructor(request: RunRequest) {
-    const { scenario, seed, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
+    const { scenario, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
     checkRequest(request, primary);
-    const worldSeed = `${scenario.seedPrefix ?? scenario.name}/${seed}`;
+    const worldSeed = worldSeedOf(request);
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
     this.request = request;
     this.world = world;
     this.injector = injector;
+    this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
+    if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
       const instance = group.service.create({
         ...group,
@@ -166,6 +176,7 @@ export class Run {
         durationMs,
         ...(primary.service.spares !== undefined && { spares: primary.service.spares }),
         ...(load.length > 0 && { load }),
+        ...(this.input && this.input.path.length > 0 && { inputPath: this.input.path }),
         bugs: [...bugs],
         ...(source && { source }),
       },
@@ -246,6 +257,11 @@ export class Run {
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
       });
+    for (const { goal, when, isWatched } of this.request.scenario.sometimes)
+      if (isWatched === true)
+        world.observe(() => {
+          if (!world.reachedGoals.has(goal) && when?.(this.state) === true) world.reached(goal);
+        });
     if (this.request.faultSchedule === undefined) this.startNemesis();
     this.startWorkload();
   }
@@ -268,7 +284,8 @@ export class Run {
       load,
     } = this.request;
     if (workload === undefined) return;
-    this.clients.start((client, number) => {
+    this.clients.start((bare, number) => {
+      const client: WithInput<unknown> = Object.assign(bare as object, { input: this.input?.copy() });
       const kept = load?.find((each) => each.client === number);
       return kept === undefined
         ? workload(client)
@@ -313,7 +330,7 @@ export class Run {
       const awaitLiveness = watchLiveness(world, scenario, this.state);
       // A liveness property may need the workload. With `windDownMs`, the scripts decide when they end.
       if (windDownMs === 0) awaitLiveness();
-      this.woundDown = this.clients.finish(windDownMs);
+      this.woundDown = this.clients.finish(windDownMs, livenessDeadlineMs(world, scenario.durationMs));
       if (recoveryMs > 0) world.run(this.nowNs + recoveryMs * nsPerMs);
       awaitLiveness();
       for (const { instance } of services) instance.finalReads?.();
@@ -341,6 +358,7 @@ export class Run {
     // A process that is still handling SIGTERM can only be restarted once it has exited.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating));
     machines.forEach(restart);
+    awaitRetransmissions(this.world);
   }
 
   private waitFor(condition: () => boolean): void {
@@ -421,6 +439,7 @@ export class Run {
       description: scenario.description,
       seed,
       options,
+      ...(this.input && { input: this.input.text }),
       faultSchedule: [...this.faultSchedule],
       ...(this.injector.descriptions.size > 0 && {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
@@ -467,6 +486,7 @@ export class Run {
       Object.defineProperty(services, name, { enumerable: true, get: () => instance.state });
     return {
       services,
+      input: this.input?.copy(),
       notes: world.notes,
       exits: world.exits,
       clients: options.clients,

@@ -10,6 +10,7 @@ import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
 import type { Client } from './clients.ts';
 import type { Finding } from './findings.ts';
+import type { InputArbitrary } from './input.ts';
 import type { ClientNote, LogRecord } from './logs.ts';
 import type { AnyService, Service } from './service.ts';
 
@@ -33,6 +34,12 @@ export type NemesisOf<Of extends Machines> = {
   ? Nemesis & All
   : Nemesis;
 
+/** What a workload's client and the state of a run have of the scenario's `input`. */
+export interface WithInput<Input> {
+  /** A copy of the value that this run drew from `input`. Undefined if the scenario has none. */
+  readonly input: Input;
+}
+
 /** A sequential specification. Its inputs and outputs are the workload's, and its state is its own. */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type HistoryModel = Model<any, any, any>;
@@ -44,6 +51,7 @@ export type HistoryModel = Model<any, any, any>;
 export interface Scenario<
   Of extends Machines = Machines,
   Primary extends string = string,
+  Input = unknown,
   PrimaryClient = ClientOf<Of[keyof Of & Primary]>,
   FullNemesis = NemesisOf<Of>,
 > {
@@ -66,8 +74,13 @@ export interface Scenario<
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
 
+  /**
+   * A fast-check arbitrary of plain data. Each seed draws one value, which all clients read as `client.input`
+   * and properties as `input`. A failing run's value is shrunk together with its faults.
+   */
+  readonly input?: InputArbitrary<Input>;
   /** The script that each client runs. Its operations are recorded as the history. */
-  workload?(this: void, client: PrimaryClient): Script;
+  workload?(this: void, client: PrimaryClient & WithInput<Input>): Script;
   /** The number of clients (default 3 with a workload). */
   readonly clients?: number;
   /**
@@ -85,16 +98,24 @@ export interface Scenario<
   /**
    * Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`.
    */
-  readonly always?: Readonly<Record<string, Callback<RunState<Of>, Finding>>>;
+  readonly always?: Readonly<Record<string, Callback<RunState<Of, Input>, Finding>>>;
   /**
    * Liveness properties by name. Each must return true at some time after the faults. The id is
    * `eventually/NAME`.
    */
-  readonly eventually?: Readonly<Record<string, Callback<RunState<Of>, boolean | string> | Liveness<Of>>>;
-  /** Coverage goals, each of which some seed must reach. */
-  readonly sometimes?: readonly Goal<Of>[];
+  readonly eventually?: Readonly<
+    Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
+  >;
+  /**
+   * Coverage goals by name. Each must return true after some event of some seed. A list can also have goals
+   * that the nemesis reports, or that are evaluated only at the end.
+   */
+  readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean>>> | readonly Goal<Of>[];
   /** The final assertion (`scenario/check`). It can also return reports with their own property ids. */
-  check?(this: void, state: RunState<Of>): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
+  check?(
+    this: void,
+    state: RunState<Of, Input>,
+  ): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
 }
 
 /**
@@ -122,11 +143,14 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 }
 
 /** A liveness property with its own deadline. */
-export interface Liveness<Of extends Machines = Machines> {
-  /** Counted from when the last fault is healed (default 30,000). */
+export interface Liveness<Of extends Machines = Machines, Input = unknown> {
+  /**
+   * Counted from when the faults are healed and TCP has retransmitted what they dropped. The default allows for
+   * exponential backoff: three times `durationMs`, and at least 30,000.
+   */
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */
-  holds(this: void, state: RunState<Of>): boolean | string;
+  holds(this: void, state: RunState<Of, Input>): boolean | string;
 }
 
 /** A coverage goal: a situation that some seed of the scenario should reach. */
@@ -135,6 +159,8 @@ export interface Goal<Of extends Machines = Machines> {
   readonly goal: string;
   /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
   when?(this: void, state: RunState<Of>): boolean;
+  /** Whether `when` is also evaluated after every event, once all services are up (default false). */
+  readonly isWatched?: boolean;
 }
 
 /** What the workload did. */
@@ -152,7 +178,8 @@ export interface WorkloadRecord {
 }
 
 /** What properties and checks can read. Reading never changes the run. */
-export interface RunState<Of extends Machines = Machines> extends WorkloadRecord {
+export interface RunState<Of extends Machines = Machines, Input = unknown>
+  extends WorkloadRecord, WithInput<Input> {
   /** True virtual time. */
   readonly nowMs: number;
   /** The state that each service exposes, by its name in `machines`. */

@@ -88,6 +88,8 @@ export interface RunParameters {
   readonly imported?: readonly DiskImage[];
   /** The part of the workload that a shrunk run keeps. */
   readonly load?: readonly ClientLoad[];
+  /** See `RunOptions.inputPath`. */
+  readonly inputPath?: readonly number[];
   /** The scenario's file. It is only recorded. */
   readonly source?: ScenarioSource;
 }
@@ -186,6 +188,7 @@ export const instanceSchema: z.ZodType = z
   .strictObject({
     invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
     hasTypedMessages: z.boolean(),
+    exempt: z.boolean(),
     state: z.unknown(),
     faultContext: z.unknown(),
     clients: z.object({}),

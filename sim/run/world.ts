@@ -75,6 +75,11 @@ export interface MachineGroup {
  */
 const violationGraceNs = 3000 * nsPerMs;
 
+/** Returns the random stream from which all others of a world derive. */
+export function rootStream(worldSeed: string): RandomStream {
+  return new RandomStream(`detcd/${worldSeed}`);
+}
+
 /** Everything that the machines of a run share. */
 export class World implements Topology {
   /** @internal */
@@ -151,7 +156,7 @@ export class World implements Topology {
     this.dns = dns;
     this.sizes = sizes;
     this.links = links;
-    this.random = new RandomStream(`detcd/${seed}`);
+    this.random = rootStream(seed);
     this.bootRandom = this.random.fork('boot');
     this.network = new VirtualNetwork(lanes.length - 1, links, this.random, (endpoint) =>
       this.nameOf(endpoint),

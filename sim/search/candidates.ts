@@ -22,11 +22,21 @@ export interface ShrinkCase {
   readonly load: readonly ClientLoad[];
   /** The knobs that differ from their defaults. */
   readonly knobs: Knobs;
+  /** See `RunOptions.inputPath`. */
+  readonly inputPath?: readonly number[];
 }
 
 export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
-  const { members, clients, durationMs, load, knobs } = options;
-  return { members, clients, durationMs, faultSchedule, load: load ?? [], knobs: knobs ?? {} };
+  const { members, clients, durationMs, load, knobs, inputPath } = options;
+  return {
+    members,
+    clients,
+    durationMs,
+    faultSchedule,
+    load: load ?? [],
+    knobs: knobs ?? {},
+    ...(inputPath && { inputPath }),
+  };
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */

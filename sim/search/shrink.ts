@@ -7,6 +7,7 @@
  *     knobs           reset knobs to their defaults
  *     members         remove a member and renumber the rest
  *     faultSchedule   remove chunks of faults, then single faults
+ *     input           simplify the value of the scenario's arbitrary
  *     clients         remove whole clients
  *     waits           shorten the gaps between faults and operations
  *     operations      remove operations from the end, then individually
@@ -33,6 +34,7 @@ import {
   type ShrinkCase,
   withLoad,
 } from './candidates.ts';
+import { shrinkInput } from './shrink_input.ts';
 import type { Violation } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 
@@ -109,6 +111,7 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'faultSchedule', run: removeFaults },
+    { name: 'input', run: (search) => shrinkInput(search, request, [removeFaults, closeGaps]) },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'waits', run: closeGaps },

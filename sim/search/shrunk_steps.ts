@@ -24,6 +24,7 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
   const timed = [...faults, ...shown].sort((a, b) => a.atNs - b.atNs).map(({ line }) => line);
   const knobSettings = formatKnobs(knobs);
   const lines = knobSettings === '' ? timed : [`throughout  ${knobSettings}`, ...timed];
+  if (file.info.input !== undefined) lines.unshift(`input  ${file.info.input}`);
   return listsCalls ? lines : [...lines, ...countedByClient(calls)];
 }
 

@@ -17,6 +17,8 @@ export interface RunInfo {
   readonly description: string;
   readonly seed: string;
   readonly options: RunOptions;
+  /** The value that the run drew from the scenario's `input`, formatted for reports. */
+  readonly input?: string;
   /** Every fault of the run, in order. A replay applies this schedule instead of running the nemesis. */
   readonly faultSchedule: readonly ScheduledFault[];
   /**
@@ -53,6 +55,8 @@ export interface RunOptions {
   readonly spares?: number;
   /** The operations that a shrunk run keeps. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
+  /** The shrink candidates that lead from the seed's input to this run's. Absent if it was not shrunk. */
+  readonly inputPath?: readonly number[];
   /** Absent if all knobs have their default values. */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];

@@ -44,6 +44,7 @@ const runInfo = z.object({
     durationMs: wholeNumber(0, durationMsMax),
     spares: z.optional(wholeNumber(0, machinesMax)),
     load: loadSchema.optional(),
+    inputPath: z.optional(arrayOf(count)),
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
     imported: z.optional(
@@ -51,6 +52,7 @@ const runInfo = z.object({
     ),
     source: z.optional(z.object({ file: name, crc32c: name })),
   }),
+  input: z.optional(text),
   faultSchedule: arrayOf(z.object({ atNs: count, kind: name })),
   lanes: arrayOf(
     z.object({ kind: name, name, group: name.optional(), service: name.optional(), target: name.optional() }),

@@ -101,10 +101,19 @@ export class TcpNetwork {
   readonly bindings = new Map<string, Binding>();
   /** Every address that has had a listener. `isLocal` if other machines could never reach it. */
   readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
+  /** The retransmission timers that are running. */
+  readonly retransmissions = new Set<{ readonly atNs: number; isNeeded(): boolean }>();
   private ephemeralCount = 0;
 
   constructor(host: TcpHost) {
     this.host = host;
+  }
+
+  /** When the last segment that waits for its retransmission timer will be sent, or 0 if none waits. */
+  get lastRetransmissionNs(): number {
+    let lastNs = 0;
+    for (const timer of this.retransmissions) if (timer.isNeeded()) lastNs = Math.max(lastNs, timer.atNs);
+    return lastNs;
   }
 
   allocatePort(): number {
@@ -337,9 +346,15 @@ export class TcpSocket {
 
   private retransmit(segment: TcpSegment, retries: number): void {
     const { firstNs, count } = segment.type === 'connect' ? connectRetries : dataRetries;
-    this.tcp.host.after(Math.min(firstNs * (1 << retries), retryNsMax), () => {
-      const isNeeded = segment.type === 'connect' ? this.state === 'open' : this.state !== 'dead';
-      if (!isNeeded && segment.type !== 'reset') return;
+    const { host, retransmissions } = this.tcp;
+    const delayNs = Math.min(firstNs * (1 << retries), retryNsMax);
+    const isNeeded = (): boolean =>
+      segment.type === 'connect' ? this.state === 'open' : this.state !== 'dead' || segment.type === 'reset';
+    const timer = { atNs: host.nowNs() + delayNs, isNeeded };
+    retransmissions.add(timer);
+    host.after(delayNs, () => {
+      retransmissions.delete(timer);
+      if (!isNeeded()) return;
       if (retries < count) this.transmit(segment, retries + 1);
       else this.fail('ETIMEDOUT', -1);
     });

@@ -175,6 +175,16 @@ describe('the default nemesis', () => {
     expect(kindsWith({ faults: [] })).toEqual(new Set());
   });
 
+  it('never targets an exempt machine or group', () => {
+    const members = faultsWith({ exempt: ['oven', 'app-1'] }).flatMap((each) =>
+      'member' in each ? [each.member] : 'machine' in each ? [each.machine] : [],
+    );
+    expect(new Set(members)).toEqual(new Set([2, 3]));
+    expect(() => faultsWith({ exempt: ['ovne'] })).toThrow(
+      expect.objectContaining({ path: ['nemesis', 'exempt'] }),
+    );
+  });
+
   it('targets only the given machines', () => {
     const faults = faultsWith({ machines: ['app-2'] }).filter(({ kind }) => kind !== 'heal');
     expect(faults).not.toEqual([]);

@@ -44,6 +44,7 @@ export {
   refused,
 } from '../../run/clients.ts';
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
+export type { ArbitraryValue, InputArbitrary } from '../../run/input.ts';
 export { ProgramError } from '../../run/datagrams.ts';
 export type { FaultHooks } from '../../run/fault_injector.ts';
 export { type Finding, unique } from '../../run/findings.ts';
@@ -59,6 +60,7 @@ export type {
   Liveness,
   Machines,
   NemesisOf,
+  WithInput,
   WorkloadRecord,
   RunState,
   Scenario,
@@ -92,6 +94,17 @@ export {
 export type { ClusterRequest } from '../../services/etcd/faults/context.ts';
 export type { ClientCall } from '../../services/etcd/faults/client.ts';
 export type { EtcdVerbs } from '../../services/etcd/nemesis.ts';
+export type { StubFault } from '../../services/http_stub/faults.ts';
+export {
+  httpStub,
+  type HttpStubOptions,
+  type HttpStubState,
+  type HttpStubVerbs,
+  type ReceivedRequest,
+  type StubFaultOptions,
+  type StubRequest,
+  type StubResponse,
+} from '../../services/http_stub/service.ts';
 export { type MessageField, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 export type { RunSummary, Knobs } from '../../trace/run_info.ts';
 export type {
@@ -147,8 +160,10 @@ export type DefaultMachines = { readonly etcd: EtcdService };
  *   eventually: { 'has-leader': ({ services }) => services.etcd.leader !== 0 },
  * });
  */
-export function scenario<Of extends Machines = DefaultMachines, Primary extends string = string>(
-  given: Scenario<Of, Primary>,
-): NoInfer<Scenario<Of, Primary>> {
+export function scenario<
+  Of extends Machines = DefaultMachines,
+  Primary extends string = string,
+  Input = unknown,
+>(given: Scenario<Of, Primary, Input>): NoInfer<Scenario<Of, Primary, Input>> {
   return given;
 }

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../../core/limits.ts';
 import { plainFunction, syncFunction, wholeNumber } from '../../base/input.ts';
 import { nemesisOptionsSchema } from '../../faults/default_nemesis.ts';
-import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../../run/scenario.ts';
+import type { CompleteScenario, Goal, HistoryModel, Machines, Scenario } from '../../run/scenario.ts';
 import type { Service } from '../../run/service.ts';
 import { etcd } from '../../services/etcd/service.ts';
 import type { LinkParameters } from '../../world/network.ts';
@@ -17,6 +17,16 @@ const script = z.custom(
   (value) => syncFunction.safeParse(value).success,
   'a function* that waits with yield*',
 );
+
+const arbitrary = z.custom(
+  (value) => ['generate', 'shrink'].every((name) => typeof Reflect.get(Object(value), name) === 'function'),
+  'a fast-check arbitrary, such as fc.array(fc.nat())',
+);
+const goal = z.strictObject({
+  goal: z.string(),
+  when: plainFunction.optional(),
+  isWatched: z.boolean().optional(),
+} satisfies ShapeOf<Goal>);
 
 const serviceShape = {
   kind: z.string().min(1),
@@ -79,6 +89,7 @@ export const scenarioSchema: z.ZodObject = z
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
     links,
+    input: arbitrary,
     workload: script,
     clients: wholeNumber(0, clientsMax),
     windDownMs: milliseconds,
@@ -90,7 +101,7 @@ export const scenarioSchema: z.ZodObject = z
       z.string(),
       z.union([plainFunction, z.strictObject({ withinMs: milliseconds.optional(), holds: plainFunction })]),
     ),
-    sometimes: z.array(z.strictObject({ goal: z.string(), when: plainFunction.optional() })),
+    sometimes: z.union([z.record(z.string(), plainFunction), z.array(goal)]),
     check: plainFunction,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
@@ -111,13 +122,20 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     // A default name does not seed the run, so that renaming the file changes nothing.
     ...(name === undefined && { seedPrefix: '' }),
     // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
-    expectsRequests: workload !== undefined && workload.length > 0,
+    // So is one whose input happens to be empty.
+    expectsRequests: workload !== undefined && workload.length > 0 && given.input === undefined,
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,
     machines,
     clients,
     durationMs,
-    sometimes,
+    sometimes: isGoalList(sometimes)
+      ? sometimes
+      : Object.entries(sometimes).map(([key, when]) => ({ goal: key, when, isWatched: true })),
   };
+}
+
+function isGoalList(goals: Scenario['sometimes']): goals is readonly Goal[] {
+  return Array.isArray(goals);
 }

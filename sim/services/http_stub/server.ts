@@ -1,0 +1,62 @@
+/**
+ * The connections of an HTTP stub. A connection stays open between requests, and has one request in progress
+ * at a time, so that pipelined requests get their responses in order.
+ */
+import { fromBytes } from '../../../core/base/bytes.ts';
+import type { TcpHandler, TcpSocket } from '../../world/tcp.ts';
+import { formatResponse, parseRequest, type WireRequest, type WireResponse } from './wire.ts';
+
+/** Handles a request, and calls `respond` once, now or later. Null resets the connection. */
+export type Exchange = (request: WireRequest, respond: (response: WireResponse | null) => void) => void;
+
+/** Serves HTTP/1.1 on an accepted socket. */
+export function serveConnection(socket: TcpSocket, exchange: Exchange): TcpHandler {
+  let received = '';
+  let state: 'reading' | 'continued' | 'responding' | 'closed' = 'reading';
+  let hasClientEnded = false;
+
+  const close = (how?: 'reset'): void => {
+    state = 'closed';
+    socket.close(how);
+  };
+  const writeStatus = (status: number, isLast: boolean): void =>
+    socket.write(formatResponse({ method: 'GET', isLast }, { status, headers: {}, body: '' }));
+
+  const proceed = (): void => {
+    if (state === 'responding' || state === 'closed') return;
+    const parsed = parseRequest(received);
+    if (parsed.kind === 'malformed') {
+      writeStatus(400, true);
+      return close();
+    }
+    if (parsed.kind === 'incomplete') {
+      if (hasClientEnded) return close();
+      if (!parsed.expectsContinue || state === 'continued') return;
+      state = 'continued';
+      return writeStatus(100, false);
+    }
+    const { request, length } = parsed;
+    received = received.slice(length);
+    state = 'responding';
+    exchange(request, (response) => {
+      if (state === 'closed') return;
+      if (response === null) return close('reset');
+      socket.write(formatResponse(request, response));
+      if (request.isLast || response.headers['connection'] === 'close') return close();
+      state = 'reading';
+      proceed();
+    });
+  };
+
+  return {
+    onData(bytes) {
+      if (bytes === null) hasClientEnded = true;
+      else {
+        received += fromBytes(bytes);
+        socket.consume(bytes.length);
+      }
+      proceed();
+    },
+    onError: () => close(),
+  };
+}
