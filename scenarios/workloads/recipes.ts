@@ -76,7 +76,7 @@ export function withoutGaps(
   return {
     ...scenario,
     workload: (client) =>
-      scenario.workload(Object.assign(Object.create(client) as typeof client, { etcd: noting(client) })),
+      scenario.workload(Object.assign(Object.create(client) as WorkloadClient, { etcd: noting(client) })),
     check: (observed) => [scenario.check(observed), checkWatchGaps(observed)].flat(),
   };
 }

@@ -23,8 +23,8 @@ export interface FaultHooks<Verbs = unknown> {
   /** What the service's own faults receive as their first argument. */
   readonly faultContext?: unknown;
   /**
-   * Whether it stands for something that is not under test, as a stub does (default false). The default nemesis
-   * then injects only the service's own faults, unless `nemesis.machines` names it.
+   * Whether it stands for something that is not under test, as a stub does (default false). The default
+   * nemesis then injects only the service's own faults, unless `nemesis.machines` names it.
    */
   readonly exempt?: boolean;
   /**

@@ -62,6 +62,11 @@ export class DrawnInput {
     }
   }
 
+  /** Sets `client.input` to a copy, because a script may change it. */
+  giveTo(client: object): void {
+    Object.assign(client, { input: this.copy() });
+  }
+
   /** The value on one line, for reports. */
   get text(): string {
     return dataText(this.copy());

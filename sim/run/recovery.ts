@@ -22,7 +22,7 @@ export function awaitRetransmissions(world: World): void {
 
 /**
  * The default deadline of a liveness property: 2 D for a client's backoff, and D for its work. D is the whole
- * fault phase, at least as long as the scenario has it, so that shrinking a run does not tighten the deadline.
+ * fault phase, at least as long as the scenario has it, so that shrinking a run does not tighten it.
  */
 export function livenessDeadlineMs({ faultsEndNs }: World, scenarioDurationMs: number): number {
   return Math.max(deadlineMsMin, 3 * scenarioDurationMs, 3 * Math.ceil(faultsEndNs / nsPerMs));

@@ -43,7 +43,7 @@ import {
   withEvidence,
 } from './properties.ts';
 import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
-import type { CompleteScenario, RunState, WithInput } from './scenario.ts';
+import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
 import { World } from './world.ts';
 
@@ -284,8 +284,8 @@ export class Run {
       load,
     } = this.request;
     if (workload === undefined) return;
-    this.clients.start((bare, number) => {
-      const client: WithInput<unknown> = Object.assign(bare as object, { input: this.input?.copy() });
+    this.clients.start((client, number) => {
+      this.input?.giveTo(client as object);
       const kept = load?.find((each) => each.client === number);
       return kept === undefined
         ? workload(client)

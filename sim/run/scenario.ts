@@ -45,14 +45,15 @@ export interface WithInput<Input> {
 export type HistoryModel = Model<any, any, any>;
 
 /**
- * A simulation test. `Primary` is the name of the service that the workload targets. Omit the last two
- * parameters: they exist only so that a scenario of specific services can be assigned to `Scenario`.
+ * A simulation test. `Primary` is the name of the service that the workload targets, and `Input` is the type
+ * of its input. Omit the last two parameters: they exist only so that a scenario of specific services can be
+ * assigned to `Scenario`.
  */
 export interface Scenario<
   Of extends Machines = Machines,
   Primary extends string = string,
   Input = unknown,
-  PrimaryClient = ClientOf<Of[keyof Of & Primary]>,
+  PrimaryClient = ClientOf<Of[keyof Of & Primary]> & (unknown extends Input ? unknown : WithInput<Input>),
   FullNemesis = NemesisOf<Of>,
 > {
   /** Lower-case words joined by '-'. It names the run's directory (default: the file's name). */
@@ -80,7 +81,7 @@ export interface Scenario<
    */
   readonly input?: InputArbitrary<Input>;
   /** The script that each client runs. Its operations are recorded as the history. */
-  workload?(this: void, client: PrimaryClient & WithInput<Input>): Script;
+  workload?(this: void, client: PrimaryClient): Script;
   /** The number of clients (default 3 with a workload). */
   readonly clients?: number;
   /**
@@ -145,8 +146,8 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 /** A liveness property with its own deadline. */
 export interface Liveness<Of extends Machines = Machines, Input = unknown> {
   /**
-   * Counted from when the faults are healed and TCP has retransmitted what they dropped. The default allows for
-   * exponential backoff: three times `durationMs`, and at least 30,000.
+   * Counted from when the faults are healed and TCP has retransmitted what they dropped. The default allows
+   * for exponential backoff: three times `durationMs`, and at least 30,000.
    */
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */

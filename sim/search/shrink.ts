@@ -111,7 +111,7 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'faultSchedule', run: removeFaults },
-    { name: 'input', run: (search) => shrinkInput(search, request, [removeFaults, closeGaps]) },
+    { name: 'input', run: (search) => shrinkInput(search, request, true) },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'waits', run: closeGaps },

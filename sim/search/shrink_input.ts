@@ -1,31 +1,68 @@
-/** Shrinks a run's input with its arbitrary's own shrink candidates. */
+/**
+ * Shrinks a run's input with its arbitrary's own shrink candidates.
+ *
+ * The input and the faults hold each other in place. Here the bug needs the fault to hit operation c. Neither
+ * dropping a and b nor moving the fault reproduces it, but doing both does:
+ *
+ *     input    a   b   c         c
+ *     fault           ^         ^
+ */
 import { DrawnInput } from '../run/input.ts';
 import { type RunRequest, worldSeedOf } from '../run/run.ts';
 import { rootStream } from '../run/world.ts';
 import type { Search, ShrinkCase } from './candidates.ts';
+import { loadCalls } from './shrunk_steps.ts';
 
 /**
- * Simplifies the input, in turn with `faultPasses`, until neither makes progress. A shorter input ends
- * before a late fault, so the faults must move earlier before the input can shrink further. This has to
- * finish before single operations are removed: they are kept by number, and another input renumbers them.
+ * Simplifies the input. Run it before single operations are removed: they are kept by number, and another
+ * input renumbers them. With `movesFaults`, it also tries each shorter input with the faults moved earlier.
  */
-export function shrinkInput(
-  search: Search,
-  request: RunRequest,
-  faultPasses: readonly ((search: Search) => void)[],
-): void {
+export function shrinkInput(search: Search, request: RunRequest, movesFaults: boolean): void {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return;
   const root = rootStream(worldSeedOf(request));
-  let input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
-  for (let accepted = -1; accepted !== search.accepted && !search.over;) {
-    accepted = search.accepted;
-    while (search.attemptFirst(casesFrom(search.current, input)) >= 0)
-      input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
-    for (const pass of faultPasses) pass(search);
+  for (let position = 0; position >= 0;) {
+    const input = DrawnInput.draw(arbitrary, root, search.current.inputPath);
+    position = search.attemptFirst(casesFrom(search.current, input, movesFaults ? shiftsOf(search) : []));
   }
 }
 
-function* casesFrom(current: ShrinkCase, input: DrawnInput): Generator<ShrinkCase, void, undefined> {
-  for (const { path } of input.candidates()) yield { ...current, inputPath: path };
+function* casesFrom(
+  current: ShrinkCase,
+  input: DrawnInput,
+  shiftsNs: readonly number[],
+): Generator<ShrinkCase> {
+  const size = countValues(input.copy());
+  for (const candidate of input.candidates()) {
+    const simpler = { ...current, inputPath: candidate.path };
+    yield simpler;
+    if (countValues(candidate.copy()) >= size) continue;
+    for (const byNs of shiftsNs) {
+      const faultSchedule = current.faultSchedule.map((each) => ({
+        ...each,
+        atNs: Math.max(0, each.atNs - byNs),
+      }));
+      yield { ...simpler, faultSchedule };
+    }
+  }
+}
+
+/** How far the first fault must move if the operation just after it, or just before it, becomes the first. */
+function shiftsOf({
+  current: {
+    faultSchedule: [fault],
+  },
+  file,
+}: Search): number[] {
+  if (fault === undefined) return [];
+  const times = loadCalls(file).map(({ atNs }) => atNs);
+  return [times.find((atNs) => atNs >= fault.atNs), times.findLast((atNs) => atNs < fault.atNs)]
+    .map((atNs = 0) => atNs - (times[0] ?? 0))
+    .filter((byNs) => byNs > 0);
+}
+
+function countValues(data: unknown): number {
+  if (typeof data !== 'object' || data === null) return 1;
+  const parts = data instanceof Map || data instanceof Set ? [...data.values()] : Object.values(data);
+  return parts.reduce((count: number, part) => count + countValues(part), 1);
 }

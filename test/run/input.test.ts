@@ -21,7 +21,8 @@ const paying = scenario({
     expectTypeOf(client.input).toEqualTypeOf<{ cents: number }[]>();
     for (const [order, { cents }] of client.input.entries()) {
       yield* client.sleep(500);
-      while ((yield* client.fetch(`http://pay/${order}`)).status !== 'ok' && cents >= 100);
+      const { status } = yield* client.fetch(`http://pay/${order}`);
+      if (status !== 'ok' && cents >= 100) yield* client.fetch(`http://pay/${order}`);
     }
   },
   check: ({ services }) => unique(services.pay.requests.map(({ path }) => path)),
@@ -60,7 +61,9 @@ it('each client and the properties get their own copy of one value', () => {
 });
 
 it('a workload whose input is empty is not reported as idle', () => {
-  expect(run({ ...paying, input: fc.constant([]) }).violations).toEqual([]);
+  expect(
+    run({ ...paying, input: fc.array(fc.record({ cents: fc.nat() }), { maxLength: 0 }) }).violations,
+  ).toEqual([]);
 });
 
 it.each<[string, fc.Arbitrary<unknown>]>([

@@ -192,7 +192,11 @@ it("each run gets a new copy of the handler's state", () => {
 
 describe('a faulty handler', () => {
   const runWith = (handle: unknown) =>
-    run({ ...careless([]), machines: { pay: httpStub({ handle } as HttpStubOptions) }, check: () => true });
+    run({
+      ...careless([]),
+      machines: { pay: httpStub({ handle } as HttpStubOptions<{ charged: string[] }>) },
+      check: () => true,
+    });
 
   it('fails the run at the line that threw', () => {
     const { violations } = runWith(() => JSON.parse('{'));
