@@ -10,6 +10,7 @@ import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
 import type { Client } from './clients.ts';
 import type { Finding } from './findings.ts';
+import type { InputArbitrary } from './input.ts';
 import type { ClientNote, LogRecord } from './logs.ts';
 import type { AnyService, Service } from './service.ts';
 import type { WorkloadProgram } from './workload_program.ts';
@@ -34,18 +35,26 @@ export type NemesisOf<Of extends Machines> = {
   ? Nemesis & All
   : Nemesis;
 
+/** What a workload's client and the state of a run have of the scenario's `input`. */
+export interface WithInput<Input> {
+  /** A copy of the value that this run drew from `input`. Undefined if the scenario has none. */
+  readonly input: Input;
+}
+
 /** A sequential specification. Its inputs and outputs are the workload's, and its state is its own. */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type HistoryModel = Model<any, any, any>;
 
 /**
- * A simulation test. `Primary` is the name of the service that the workload targets. Omit the last two
- * parameters: they exist only so that a scenario of specific services can be assigned to `Scenario`.
+ * A simulation test. `Primary` is the name of the service that the workload targets, and `Input` is the type
+ * of its input. Omit the last two parameters: they exist only so that a scenario of specific services can be
+ * assigned to `Scenario`.
  */
 export interface Scenario<
   Of extends Machines = Machines,
   Primary extends string = string,
-  PrimaryClient = ClientOf<Of[keyof Of & Primary]>,
+  Input = unknown,
+  PrimaryClient = ClientOf<Of[keyof Of & Primary]> & (unknown extends Input ? unknown : WithInput<Input>),
   FullNemesis = NemesisOf<Of>,
 > {
   /** Lower-case words joined by '-'. It names the run's directory (default: the file's name). */
@@ -67,6 +76,11 @@ export interface Scenario<
   /** The network without faults (default: a lossless LAN). */
   readonly links?: Partial<LinkParameters>;
 
+  /**
+   * A fast-check arbitrary of plain data. Each seed draws one value, which all clients read as `client.input`
+   * and properties as `input`. A failing run's value is shrunk together with its faults.
+   */
+  readonly input?: InputArbitrary<Input>;
   /**
    * What each client runs: a script, or an async module from `nodeWorkload`. Its operations are recorded as
    * the history.
@@ -93,16 +107,24 @@ export interface Scenario<
   /**
    * Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`.
    */
-  readonly always?: Readonly<Record<string, Callback<RunState<Of>, Finding>>>;
+  readonly always?: Readonly<Record<string, Callback<RunState<Of, Input>, Finding>>>;
   /**
    * Liveness properties by name. Each must return true at some time after the faults. The id is
    * `eventually/NAME`.
    */
-  readonly eventually?: Readonly<Record<string, Callback<RunState<Of>, boolean | string> | Liveness<Of>>>;
-  /** Coverage goals, each of which some seed must reach. */
-  readonly sometimes?: readonly Goal<Of>[];
+  readonly eventually?: Readonly<
+    Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
+  >;
+  /**
+   * Coverage goals by name. Each must return true after some event of some seed. A list can also have goals
+   * that the nemesis reports, or that are evaluated only at the end.
+   */
+  readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean>>> | readonly Goal<Of>[];
   /** The final assertion (`scenario/check`). It can also return reports with their own property ids. */
-  check?(this: void, state: RunState<Of>): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
+  check?(
+    this: void,
+    state: RunState<Of, Input>,
+  ): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
 }
 
 /**
@@ -130,11 +152,14 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 }
 
 /** A liveness property with its own deadline. */
-export interface Liveness<Of extends Machines = Machines> {
-  /** Counted from when the last fault is healed (default 30,000). */
+export interface Liveness<Of extends Machines = Machines, Input = unknown> {
+  /**
+   * Counted from when the faults are healed and TCP has retransmitted what they dropped. The default allows
+   * for exponential backoff: three times `durationMs`, and at least 30,000.
+   */
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */
-  holds(this: void, state: RunState<Of>): boolean | string;
+  holds(this: void, state: RunState<Of, Input>): boolean | string;
 }
 
 /** A coverage goal: a situation that some seed of the scenario should reach. */
@@ -143,6 +168,8 @@ export interface Goal<Of extends Machines = Machines> {
   readonly goal: string;
   /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
   when?(this: void, state: RunState<Of>): boolean;
+  /** Whether `when` is also evaluated after every event, once all services are up (default false). */
+  readonly isWatched?: boolean;
 }
 
 /** What the workload did. */
@@ -160,7 +187,8 @@ export interface WorkloadRecord {
 }
 
 /** What properties and checks can read. Reading never changes the run. */
-export interface RunState<Of extends Machines = Machines> extends WorkloadRecord {
+export interface RunState<Of extends Machines = Machines, Input = unknown>
+  extends WorkloadRecord, WithInput<Input> {
   /** True virtual time. */
   readonly nowMs: number;
   /** The state that each service exposes, by its name in `machines`. */

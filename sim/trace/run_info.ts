@@ -17,6 +17,8 @@ export interface RunInfo {
   readonly description: string;
   readonly seed: string;
   readonly options: RunOptions;
+  /** The value that the run drew from the scenario's `input`, formatted for reports. */
+  readonly input?: string;
   /** Every fault of the run, in order. A replay applies this schedule instead of running the nemesis. */
   readonly faultSchedule: readonly ScheduledFault[];
   /**
@@ -56,6 +58,8 @@ export interface RunOptions {
   readonly spares?: number;
   /** The client operations that remain after shrinking. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
+  /** The shrink candidates that lead from the seed's input to this run's. Absent if it was not shrunk. */
+  readonly inputPath?: readonly number[];
   /** The limits that this run changed from their defaults. Absent if there are none. */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
