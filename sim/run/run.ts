@@ -175,18 +175,11 @@ export class Run {
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
     const program =
       typeof scenario.workload === 'object' ? scenario.workload.create({ world, injector }) : undefined;
-    this.program = program;
-    this.phases = new WorkloadPhases(
-      world,
-      this.clients,
-      program === undefined
-        ? scenario
-        : {
-            setup: () => programScript(program, 'setup'),
-            finalReads: () => programScript(program, 'finalReads'),
-          },
-    );
-    injector.isSuspended = this.phases.hasSetup;
+    this.program = program;    this.phases = new WorkloadPhases(world, this.clients, {
+      setup: this.scriptOf('setup'),
+      finalReads: this.scriptOf('finalReads'),
+    });
+injector.isSuspended = this.phases.hasSetup;
     this.options = this.services.reduce<RunOptions>(
       (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
       {
@@ -298,6 +291,15 @@ export class Run {
       if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
       instance.startFaults?.((stream) => this.injector.createNemesis(name, stream));
     }
+  }  /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
+  private scriptOf(phase: 'setup' | 'finalReads'): ((client: unknown) => Script) | undefined {
+    const { program, input } = this;
+    const script = program === undefined ? this.request.scenario[phase] : () => programScript(program, phase);
+    if (script === undefined) return undefined;
+    return (client) => {
+      input?.giveTo(client as object);
+      return script(client);
+    };
   }
 
   private startWorkload(): void {

@@ -18,7 +18,9 @@ import type { Client, refused, RequestOptions, RequestResult } from '../../run/c
  *   }
  * }
  */
-export interface AsyncClient extends Pick<Client, 'number' | 'random' | 'note'> {
+export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'random' | 'note'> {
+  /** The value that this run drew from the scenario's `input`, or undefined if it has none. */
+  readonly input: Input;
   /**
    * True when the workload should return. After that, it has `windDownMs` to finish. An operation that it
    * starts any later never runs and never resolves.

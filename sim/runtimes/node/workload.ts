@@ -75,7 +75,7 @@ const failureHint = msg(
 
 /** What the world's thread tells a workload's process. */
 export type WorkloadCommand =
-  readonly ['run', WorkloadPhase, number: number] | readonly ['over', WorkloadPhase];
+  readonly ['run', WorkloadPhase, number: number, input: unknown] | readonly ['over', WorkloadPhase];
 
 /** The calls that a workload's process has besides its system calls. */
 export interface WorkloadCalls {
@@ -109,7 +109,7 @@ class WorkloadProcess {
 
   run(phase: WorkloadPhase, client: ProgramClient): void {
     this.clients.set(phase, client);
-    this.command('run', phase, client.number);
+    this.command('run', phase, client.number, client.input);
   }
 
   command(...command: WorkloadCommand): void {

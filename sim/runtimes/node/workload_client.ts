@@ -35,7 +35,7 @@ export function startWorkload(process: NodeProcess, start: ProgramOptions): void
       runs.set(phase, run);
       // A rejection must end the process, even if a library handles `unhandledRejection`.
       void functions
-        .then((all) => all[phase]?.(run.createClient(command[2], random)))
+        .then((all) => all[phase]?.(run.createClient(command[2], random, command[3])))
         .then(() => run.finish())
         .catch((error: unknown) => process.exit(1, asError(error)));
     }),
@@ -88,12 +88,12 @@ class PhaseRun {
     this.phase = phase;
   }
 
-  createClient(number: number, random: RandomStream): AsyncClient {
+  createClient(number: number, random: RandomStream, drawnInput: unknown): AsyncClient {
     const { process, send, phase } = this;
     const isOver = (): boolean => this.isOver;
     return {
-      number,
-      random,
+      number,      random,
+      input: drawnInput,
       refused,
       get over() {
         return isOver();

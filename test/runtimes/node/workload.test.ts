@@ -1,5 +1,6 @@
 /** Async workloads. The modules are CommonJS, which needs no bundling, and use `http`, which loads fast. */
 import { join } from 'node:path';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { registerModel } from '../../../sim/api/checkers.ts';
 import { etcd, node, nodeWorkload, replay, run, type Scenario, shrink } from '../../../sim/api/library.ts';
@@ -34,6 +35,15 @@ function runClients(module: string, fields: Scenario = {}) {
   });
   return { result, violations: result.violations, notes, data: notes.map(({ data }) => data) };
 }
+
+it('every phase gets the generated input', () => {
+  const { data } = runClients(
+    `const note = async (client) => void client.note('input', client.input);
+    module.exports = { default: note, setup: note, finalReads: note };`,
+    { input: fc.constant({ items: [1, 2] }) } as Scenario,
+  );
+  expect(data).toEqual([{ items: [1, 2] }, { items: [1, 2] }, { items: [1, 2] }]);
+});
 
 const killAt = (ms: number): Scenario => ({
   *nemesis(nemesis) {
