@@ -214,7 +214,7 @@ function finish(
   }: { readonly atNs: number; readonly name: string; readonly given: readonly ScheduledFault[] },
 ): number {
   const { scenario, seed, options, verdict } = file.info;
-  const written = saveRun(file, flags, [scenario, seed, ...options.bugs, name]);
+  const written = saveRun(file, flags, [scenario, seed, ...options.bugs, name], named.scenario);
   const at = firstDifference(original.trace, file.trace);
   const same = at === file.trace.length && at === original.trace.length;
   const forkOf = { digest: original.info.digest, atNs, name };

@@ -1,5 +1,6 @@
 /** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
 import { version } from '../../core/version.ts';
+import { asRecorded } from '../../sim/run/earned_pass.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
@@ -42,7 +43,7 @@ function replay(path: string, flags: TraceFlags & VerboseFlags & { readonly insp
     process.env['DETCD_INSPECT'] ??= '9229';
   }
   const json = flags.json === true;
-  const { file } = execute(request, !json);
+  const file = asRecorded(recorded, execute(request, !json).file);
   const same = file.info.digest === info.digest;
   if (json) printJson({ same, expected: info.digest, found: file.info.digest, verdict: file.info.verdict });
   else printComparison(path, recorded, file, flags);

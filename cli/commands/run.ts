@@ -5,6 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/services/etcd/call_history.ts';
+import { withEarnedVerdict } from '../../sim/run/earned_pass.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
@@ -69,9 +70,10 @@ interface RunLabels {
 /** Runs, writes the files, and prints the verdict. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
-  const { file, wallMs } = execute(request, !json);
+  const { file: ran, wallMs } = execute(request, !json);
+  const file = withEarnedVerdict(ran);
   const { scenario, seed, options, verdict } = file.info;
-  const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs]);
+  const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs], labels.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const reproduce = reproduceCommand(file.info, labels);
   if (json)

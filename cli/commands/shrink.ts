@@ -108,7 +108,7 @@ function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
   const { file, tried, accepted, exhausted, before, after, violation } = shrunk;
   const { scenario, seed, options } = file.info;
-  const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs]);
+  const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
   const left = describeShrunkRun(file, after);
   if (flags.json === true) {
     const search = { tried, accepted, exhausted, wallMs: Math.round(wallMs) };

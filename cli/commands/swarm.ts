@@ -35,6 +35,7 @@ import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '.
 import { readResults, resultsExtension, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
 import { type RunSettings, ThreadRunner, type WorkerSettings } from '../../sim/api/swarm_runs.ts';
+import { createExclusively } from '../../sim/api/run_files.ts';
 import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
 
@@ -93,7 +94,7 @@ export function defineSwarm(command: CliCommand): void {
     .addOptions(runOptions('seed'))
     .json()
     .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure)',
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, or the runs checked nothing)',
     )
     .runs((names: string[], flags: SwarmFlags) => runSwarm(swarmOptions(names, flags), flags.json === true));
   const given = new Set<string>();
@@ -179,7 +180,8 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     stopOnFailure,
     resume,
     goalRuns,
-    file: resultsPath(flags.out, fileName(shard), resume),
+    // Creating the file claims it, so that swarms which start together get different folders.
+    file: resultsPath(flags.out, fileName(shard), resume, (path) => resume ? existsSync(path) : !createExclusively(path, '')),
   };
 }
 
@@ -304,7 +306,7 @@ function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: Swar
  * `--resume`, or was written with different settings.
  */
 function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): ResultsFile | null {
-  if (!existsSync(file)) return null;
+  if (!existsSync(file) || statSync(file).size === 0) return null;
   const found = readResults(file);
   if (!resume) {
     throw new UsageError(
@@ -404,7 +406,7 @@ export function defineReport(command: CliCommand): void {
     .option('--html <PAGE>', 'write a self-contained HTML report')
     .json()
     .exitCodes(
-      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing or incomplete)',
+      '0 PASSED, 1 FAILED (a run failed, a goal was never reached, the canary was missed, or one run had two digests), 2 usage error or invalid file, 3 INCONCLUSIVE (a shard is missing or incomplete, or the runs checked nothing)',
     )
     .runs(reportSwarm);
 }

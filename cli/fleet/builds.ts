@@ -208,7 +208,8 @@ export class UnpackedBuild {
           process.execPath,
           [bin, ...args, '--jobs=1', '--json', '--out', out],
           { cwd, env, signal },
-          [1],
+          // Failed and inconclusive. A few seeds of a scenario may be inconclusive by themselves.
+          [1, 3],
         ),
       );
     } finally {

@@ -1,9 +1,9 @@
 /** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { writeRunFiles, type WrittenFiles } from '../../sim/api/run_files.ts';
+import { claimDirectory, writeRunFiles, type WrittenFiles } from '../../sim/api/run_files.ts';
 import { durationMsMin } from '../../sim/api/run_request.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -147,7 +147,17 @@ export function outputOptions(folder: string): Option[] {
   ];
 }
 
-/** Writes a run to `--out`, or else to runs/ under the joined `name`. Returns null for `--no-out`. */
-export function saveRun(file: RunFile, { out }: OutputFlags, name: readonly string[]): WrittenFiles | null {
-  return out === false ? null : writeRunFiles(out ?? join('runs', name.join('-')), file);
+/**
+ * Writes a run to `--out`, or else to runs/ under the joined `name`. Returns null for `--no-out`. `path` is the
+ * scenario's file, which keeps apart the runs of scenarios with the same name.
+ */
+export function saveRun(
+  file: RunFile,
+  { out }: OutputFlags,
+  name: readonly string[],
+  path?: string,
+): WrittenFiles | null {
+  if (out === false) return null;
+  const owner = [name, file.info.options.source && resolve(path ?? '')];
+  return writeRunFiles(out ?? claimDirectory(join('runs', name.join('-')), owner), file);
 }

@@ -37,7 +37,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   const { workload, nemesis, model, sometimes } = scenario;
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
-    ...scenario,
+    ...guardMethods(file, scenario, ['operationKind']),
     ...(workload && { workload: guardScript(file, workload, clientRules) }),
     ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
     ...(model && { model: guardModel(file, model) }),

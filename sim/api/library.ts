@@ -8,6 +8,7 @@ import * as z from 'zod';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
+import { asRecorded, withEarnedVerdict } from '../run/earned_pass.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
 import { shrink as shrinkRequest } from '../search/shrink.ts';
@@ -76,7 +77,10 @@ const shrinkOptionsSchema = z
 
 /** A finished and checked run. */
 export interface Run {
-  /** Whether every guarantee held. */
+  /**
+   * Whether every guarantee held. It is also false, without a violation, if the run is inconclusive: `checks`
+   * then has the reason, with the status `unknown`.
+   */
   readonly passed: boolean;
   /** The violated guarantees. Empty if the run passed. */
   readonly violations: readonly Violation[];
@@ -126,7 +130,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
   const request = { ...resolveRunnable(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  return resultOf(runScenario(request), request, {});
+  return resultOf(withEarnedVerdict(runScenario(request)), request, {});
 }
 
 /**
@@ -142,7 +146,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
  */
 export function replay(recorded: Run | string, scenario?: ScenarioInput): ReplayedRun {
   const { file, request } = recordingOf(recorded, scenario, callerOf(replay).file);
-  const replayed = runScenario(request);
+  const replayed = asRecorded(file, runScenario(request));
   const differences = replayed.info.digest === file.info.digest ? [] : differenceLines(file, replayed);
   return resultOf(replayed, request, { differences });
 }

@@ -2,8 +2,9 @@
  * Reads and writes a run's files: the trace (binary or JSON lines, optionally gzipped) and the self-contained
  * HTML timeline. Also formats trace events for the terminal.
  */
+import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
@@ -20,6 +21,7 @@ import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 const traceFileName = 'trace.detcd';
 const timelineFileName = 'timeline.html';
+const ownerFileName = '.owner';
 
 /** The paths of the files that `save` wrote. */ export interface WrittenFiles {
   /** The path of `trace.detcd`, which `replay` and `shrink` accept. */
@@ -42,6 +44,33 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
     return { trace, timeline };
   } catch (error) {
     throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);
+  }
+}
+
+/**
+ * Returns a directory that belongs to `owner` alone: the first of `preferred`, `preferred.2`, ... that is free
+ * or already the owner's. Repeating a run thus replaces its own files, and never those of another scenario
+ * with the same name. The claim is atomic, so parallel processes cannot get the same directory.
+ */
+export function claimDirectory(preferred: string, owner: readonly unknown[]): string {
+  // A hash, because the owner has absolute paths, and users share these directories.
+  const id = createHash('sha256').update(JSON.stringify(owner)).digest('hex');
+  for (let number = 1; ; number++) {
+    const directory = number === 1 ? preferred : `${preferred}.${number}`;
+    const marker = join(directory, ownerFileName);
+    if (createExclusively(marker, id) || readFileSync(marker, 'utf8') === id) return directory;
+  }
+}
+
+/** Creates a file and its directory. Returns false if the file exists. Throws UsageError on other errors. */
+export function createExclusively(path: string, text: string): boolean {
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text, { flag: 'wx' });
+    return true;
+  } catch (error) {
+    if (existsSync(path)) return false;
+    throw new UsageError(`${dirname(path)}: can't write there: ${failureReason(error)}`);
   }
 }
 

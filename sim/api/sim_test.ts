@@ -5,23 +5,27 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as z from 'zod';
+import { printOut } from '../../core/serve/host/printing.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
 import { isAnnotation } from '../faults/schedule.ts';
+import { inconclusiveReasons } from '../run/earned_pass.ts';
 import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { shrink, ShrinkError } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
+import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { plural } from './format.ts';
+import { summarizePass } from './pass_summary.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
-import { differenceLines, writeRunFiles } from './run_files.ts';
+import { claimDirectory, differenceLines, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { callerOf } from './user_code.ts';
 
@@ -64,7 +68,10 @@ const corpusSchema = z.record(z.string(), z.array(z.string().regex(/^\d+$/, 'a s
 /** Seeds that have failed before, by test name. They are stored in a JSON file that users should commit. */
 export type Corpus = Readonly<Record<string, readonly string[]>>;
 
-/** A seed failed, or a goal was never reached. The message has the command that reproduces it. */
+/**
+ * A seed failed, a goal was never reached, or the test is inconclusive. For a seed, the message has the command
+ * that reproduces it.
+ */
 export class SimTestError extends Error {
   /** Always `SimTestError`. */
   override readonly name = 'SimTestError';
@@ -78,7 +85,8 @@ const goalSeedsMin = 10;
 /**
  * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
  * then new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to
- * `runs/`. DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
+ * `runs/`. The test also fails if it is inconclusive: a property read only empty data, a kind of operation never
+ * succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
  *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
@@ -159,6 +167,7 @@ export async function runSimTest(
       `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has no seeds for this test`,
     );
   }
+  const results: SwarmResult[] = [];
   for (const seed of seeds) {
     const request = requestFor(scenario, seed, options);
     const { file, problem } = runSeed(request, seed === seeds[0]);
@@ -168,7 +177,7 @@ export async function runSimTest(
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
-      const [headline, ...details] = problem === null ? explainFailure(request, file, options) : problem;
+      const [headline, ...details] = problem === null ? explainFailure(request, file, options, directoryFor(testPath, name, seed)) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
@@ -176,9 +185,16 @@ export async function runSimTest(
         lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
       throw new SimTestError(lines.join('\n'));
     }
+    results.push(resultOf(file, false, { wallMs: 0, endedMs: 0 }));
     for (const { goal, reached } of file.info.sometimes) if (reached) missed.delete(goal);
     // Yield to the event loop, so that the test runner can report progress and enforce its timeout.
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
+  }
+  const isWhole = process.env['DETCD_SEED'] === undefined && options.seeds > 0;
+  const reasons = inconclusiveReasons(activitiesOf(results), isWhole ? 'test' : 'sample');
+  if (reasons.length > 0) {
+    const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
+    throw new SimTestError([`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'));
   }
   if (options.finds !== undefined)
     throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
@@ -187,6 +203,7 @@ export async function runSimTest(
   if (checksGoals && missed.size > 0) {
     throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
+  printOut(`PASSED  ${name}: ${plural(seeds.length, 'seed')}, ${summarizePass(results)}\n`);
 }
 
 function seedsFor({ seeds, from = 1 }: SimTestOptions, known: readonly string[]): readonly string[] {
@@ -239,7 +256,7 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
 }
 
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 }: SimTestOptions): string[] {
+function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 }: SimTestOptions, directory: string): string[] {
   const {
     violations: [violation],
     checks,
@@ -248,7 +265,7 @@ function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 
     const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
     return [
       ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
-      writeTimeline(file),
+      writeTimeline(file, directory),
     ];
   }
   const { id, message, location, details } = violation;
@@ -258,7 +275,7 @@ function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 
     ...details.map((detail) => detail.message),
     '',
     ...shrunk.lines,
-    writeTimeline(shrunk.file),
+    writeTimeline(shrunk.file, directory),
   ];
 }
 
@@ -296,8 +313,20 @@ function shrinkFailure(
   }
 }
 
-function writeTimeline(file: RunFile): string {
-  const { trace, timeline } = writeRunFiles(join('runs', `${file.info.scenario}-${file.info.seed}`), file);
+/** How often each test name has failed in this process. Tests in different suites may share a name. */
+const failureCounts = new Map<string, number>();
+
+/** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
+function directoryFor(testPath: string, name: string, seed: string): string {
+  const key = JSON.stringify([testPath, name, seed]);
+  failureCounts.set(key, (failureCounts.get(key) ?? 0) + 1);
+  const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test'];
+  const preferred = join('runs', basename(testPath), `${words.join('-').slice(0, 80)}-${seed}`);
+  return claimDirectory(preferred, [key, failureCounts.get(key)]);
+}
+
+function writeTimeline(file: RunFile, directory: string): string {
+  const { trace, timeline } = writeRunFiles(directory, file);
   return `timeline: ${pathToFileURL(timeline ?? trace).href}`;
 }
 

@@ -11,9 +11,11 @@ import {
   type SwarmResult,
   type SwarmTally,
   tally,
+  unearnedReasons,
 } from '../search/swarm.ts';
 import { escapeHtml, grouped, formatElapsed, plural, type Style, locatedMessage, wrapped } from './format.ts';
 import { exitCodes } from './errors.ts';
+import { summarizePass } from './pass_summary.ts';
 import { formatVerdict } from './verdict.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
@@ -32,6 +34,8 @@ interface CampaignResults {
    * inconclusive.
    */
   readonly missing: readonly string[];
+  /** The reasons why a swarm without failures has not earned a pass. */
+  readonly inconclusive: ReturnType<typeof unearnedReasons>;
   /** The sum over all files, as if the shards had run at the same time. */
   readonly seedsPerMinute: number;
   readonly elapsedMs: number;
@@ -70,11 +74,13 @@ export function collect(
     throw new UsageError(`expected the results of one build, found those of ${each}.`);
   }
   const counted = tally(files.flatMap(({ results }) => results));
+  const reasons = failureReasons(counted, goalRuns);
   return {
     build: [...builds.keys()][0] ?? '',
     counted,
     goalRuns,
-    reasons: failureReasons(counted, goalRuns),
+    reasons,
+    inconclusive: reasons.length > 0 ? [] : unearnedReasons(counted, checkGoals ? 'test' : 'sample'),
     missing: missingParts(files, allShards),
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
@@ -84,9 +90,9 @@ export function collect(
 }
 
 /** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
-export function exitCodeOf({ reasons, missing }: Pick<CampaignResults, 'reasons' | 'missing'>): number {
+export function exitCodeOf({ reasons, missing, inconclusive }: CampaignResults): number {
   if (reasons.length > 0) return exitCodes.failed;
-  return missing.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
+  return missing.length + inconclusive.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
 }
 
 function perMinute({ results, elapsedMs }: ResultsFile): number {
@@ -130,8 +136,9 @@ export function reportJson(collected: CampaignResults) {
   const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
   return {
     build,
-    passed: reasons.length === 0,
+    passed: reasons.length + collected.inconclusive.length === 0,
     reasons,
+    inconclusive: collected.inconclusive,
     missing,
     files,
     runs: counted.runs,
@@ -177,7 +184,18 @@ export function formatSwarmReport(collected: CampaignResults, style: Style): str
   return out.join('\n');
 }
 
-function verdictLines({ reasons, missing, counted }: CampaignResults, style: Style): string[] {
+/** Describes what keeps a swarm without failures from passing. */
+function doubts({ missing, inconclusive }: CampaignResults): string[] {
+  return [
+    ...(missing.length === 0 ? [] : [`missing: ${missing.join(', ')}`]),
+    ...inconclusive.map(({ scenario, id, message }) =>
+      scenario === undefined ? message : `${scenario}: ${id}: ${message}`,
+    ),
+  ];
+}
+
+function verdictLines(collected: CampaignResults, style: Style): string[] {
+  const { reasons, counted } = collected;
   const [first, ...others] = reasons;
   // There can be a reason for each missed goal, so the others go above the verdict.
   if (first !== undefined)
@@ -186,8 +204,11 @@ function verdictLines({ reasons, missing, counted }: CampaignResults, style: Sty
       formatVerdict('failed', first.message, style),
     ];
   const held = `no violation in ${plural(counted.runs, 'run')}`;
-  if (missing.length === 0) return [formatVerdict('passed', held, style)];
-  return [wrapped(`missing: ${missing.join(', ')}`, '  '), formatVerdict('inconclusive', held, style)];
+  const open = doubts(collected);
+  if (open.length === 0) return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
+  const unearned = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
+  const reason = unearned === '' ? held : `${held}, but not exercised: ${unearned}`;
+  return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
 }
 
 /** Formats the scenario table. The first column is left-aligned, and the others are right-aligned. */
@@ -364,10 +385,12 @@ ${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${co
 `;
 }
 
-function verdict({ reasons, missing, counted }: CampaignResults): string {
+function verdict(collected: CampaignResults): string {
+  const { reasons, counted } = collected;
+  const open = doubts(collected);
   const held = `no violation in ${plural(counted.runs, 'run')}`;
-  if (reasons.length === 0 && missing.length > 0)
-    return `<p class="warn">INCONCLUSIVE: ${held}; missing: ${escapeHtml(missing.join(', '))}</p>`;
+  if (reasons.length === 0 && open.length > 0)
+    return `<p class="warn">INCONCLUSIVE: ${held}; ${escapeHtml(open.join('; '))}</p>`;
   if (reasons.length === 0) return `<p class="good">PASSED: ${held}</p>`;
   return `<p class="bad">FAILED</p><ul>${reasons.map((reason) => `<li>${escapeHtml(reason.message)}</li>`).join('')}</ul>`;
 }

@@ -64,11 +64,55 @@ export function unique(items: readonly unknown[], field?: string): void {
         value: key,
       });
       throw Object.assign(new Error(finding.message), {
-        finding: { ...finding, logs: [seen.get(key), item] },
+        finding: field === undefined ? { ...finding, values: items } : { ...finding, logs: [seen.get(key), item] },
       });
     }
     seen.set(key, item);
   }
+}
+
+/**
+ * Asserts that something never happened: that a list of log records, a file or another collection is empty. A
+ * property that reads only empty data is otherwise inconclusive, because a misspelt topic looks the same. It
+ * throws if there is an item, so the check fails whether or not it returns the result. Log records become the
+ * evidence.
+ *
+ * @example
+ * import { node, none, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: { store: node('./store.ts') },
+ *   check: ({ logs }) => none(logs('corrupted')),
+ * });
+ */
+export function none(items: object | string | null): void {
+  const value = items ?? '';
+  if (isEmptyData(value)) return void shared[expectedEmpty]?.push(value);
+  const isList = typeof value === 'object' && Symbol.iterator in value;
+  const list: unknown[] =
+    typeof value === 'string' ? [value] : isList ? [...(value as Iterable<unknown>)] : Object.entries(value);
+  const { text } = Object(list[0]) as Partial<LogRecord>;
+  const finding = msg('scenario/unexpected', 'expected none, found {count}: {first}', {
+    count: list.length,
+    first: text ?? dataText(list[0]),
+  });
+  throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
+}
+
+// Global, because the scenario may have loaded another copy of this module than the runner.
+const expectedEmpty = Symbol.for('detcd: expected empty');
+const shared = globalThis as { [expectedEmpty]?: unknown[] };
+
+/** Returns a list that collects the empty values which `none` accepts, until the next call. */
+export function watchNone(): readonly unknown[] {
+  return (shared[expectedEmpty] = []);
+}
+
+/** Whether the value is a string or a collection without items. */
+export function isEmptyData(value: unknown): boolean {
+  if (Array.isArray(value) || typeof value === 'string') return value.length === 0;
+  if (isPlainObject(value)) return Object.keys(value).length === 0;
+  return typeof value === 'object' && value !== null && Symbol.iterator in value && Reflect.get(value, 'size') === 0;
 }
 
 /** Calls a user's function. It may also return the reports of checkers that have properties of their own. */
@@ -94,7 +138,8 @@ export function evaluate(
   };
 }
 
-function isReport(result: unknown): result is PropertyReport {
+/** Whether a property's function returned the report of a checker. */
+export function isReport(result: unknown): result is PropertyReport {
   if (!isPlainObject(result)) return false;
   const { id, violations } = result as Partial<PropertyReport>;
   return (
@@ -104,7 +149,8 @@ function isReport(result: unknown): result is PropertyReport {
   );
 }
 
-function isPlainObject(value: unknown): value is object {
+/** Whether the value is an object literal, from any realm. */
+export function isPlainObject(value: unknown): value is object {
   return (
     typeof value === 'object' &&
     value !== null &&
@@ -124,8 +170,9 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
     message,
     messageId,
     fields,
-    logs: records = [],
-  } = result as Partial<StructuredMessage & { logs: LogRecord[] }>;
+    values,
+    logs: records = values === undefined ? [] : duplicatesAmong(values, logs),
+  } = result as Partial<StructuredMessage & { logs: LogRecord[]; values: unknown[] }>;
   if (typeof message !== 'string')
     return msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
   const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);
@@ -136,4 +183,25 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
       msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
     ),
   };
+}
+
+/**
+ * Finds the two records behind the first duplicate of `unique(records.map(({ id }) => id))`. They are in the
+ * topic that has exactly these values in one field. Wrong evidence is worse than none, so a tie gives none.
+ */
+function duplicatesAmong(values: readonly unknown[], logs: Logs): LogRecord[] {
+  const keys = values.map((value) => JSON.stringify(value));
+  const seen = new Set<string>();
+  const second = keys.findIndex((key) => seen.size === seen.add(key).size);
+  const first = keys.indexOf(keys[second] ?? '');
+  const [pair = [], ...others] = logs.topicsRead
+    .filter(({ count }) => count === keys.length)
+    .map(({ topic }) => logs.find(topic))
+    .filter((records) =>
+      Object.keys(records[0] ?? {}).some((field) =>
+        records.every((record, at) => JSON.stringify(record[field]) === keys[at]),
+      ),
+    )
+    .map((records) => [records[first], records[second]] as LogRecord[]);
+  return others.every(([a, b]) => a === pair[0] && b === pair[1]) ? pair : [];
 }

@@ -1,5 +1,6 @@
 /** The lines that processes and clients log, indexed by topic for properties and checks. */
 import { nsPerMs } from '../../core/limits.ts';
+import { type LogEntry, parseLogLine } from './log_formats.ts';
 
 /** A logged line, with the fields of the object that was logged or of the line's JSON. */
 export interface LogRecord {
@@ -33,14 +34,17 @@ export interface LogLine {
   /** Its id in the trace. */
   readonly event: number;
   readonly text: string;
-  /** JSON. The default is the part of `text` from its first brace. */
+  /** The JSON of the logged object. Without it, the fields are parsed from `text`. */
   readonly fields?: string | undefined;
 }
+
+/** An object that is printed over more lines than this has no fields. */
+const continuationsMax = 200;
 
 /** All lines of a run. An invariant reads them after every event, so each topic scans each line only once. */
 export class Logs {
   readonly lines: LogLine[] = [];
-  private readonly records: LogRecord[] = [];
+  private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
   private readonly topics = new Map<string, { scanned: number; readonly found: LogRecord[] }>();
 
   add(line: LogLine): void {
@@ -51,38 +55,47 @@ export class Logs {
   find(topic = ''): LogRecord[] {
     const index = this.topics.get(topic) ?? { scanned: 0, found: [] };
     this.topics.set(topic, index);
-    const matches = (text: unknown): boolean =>
-      typeof text === 'string' && text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
+    const matches = (text: string): boolean =>
+      text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
     for (; index.scanned < this.lines.length; index.scanned++) {
-      const line = this.lines[index.scanned] as LogLine;
-      const record = (this.records[index.scanned] ??= parse(line));
-      if (topic === '' || [line.text, record['msg'], record['message'], record['event']].some(matches))
-        index.found.push(record);
+      const { headings, record } = this.entryAt(index.scanned);
+      if (topic === '' || headings.some(matches)) index.found.push(record);
     }
     return [...index.found];
   }
 
   /** Returns the line behind a record that `find` returned. */
   lineOf(record: LogRecord): LogLine | undefined {
-    return this.lines[this.records.indexOf(record)];
+    return this.lines[this.entries.findIndex((entry) => entry.record === record)];
   }
 
   /** The topics that were read, with their numbers of lines. */
   get topicsRead(): { readonly topic: string; readonly count: number }[] {
     return [...this.topics].map(([topic, { found }]) => ({ topic, count: found.length }));
   }
-}
 
-function parse({
-  machine,
-  atNs,
-  text,
-  fields = text.slice(Math.max(0, text.indexOf('{'))),
-}: LogLine): LogRecord {
-  const record = { machine, atMs: atNs / nsPerMs, text };
-  try {
-    return fields.startsWith('{') ? { ...record, ...JSON.parse(fields) } : record;
-  } catch {
-    return record;
+  /** The message of every line, without prefixes and colours. */
+  messages(): string[] {
+    return this.lines.map((_, at) => this.entryAt(at).message);
+  }
+
+  /** The start of what a machine had last logged at this time, which usually says why it exited. */
+  lastLineOf(machine: string, atMs: number): string {
+    const line = this.lines.findLast((each) => each.machine === machine && each.atNs / nsPerMs <= atMs);
+    return line?.text.split('\n', 1)[0] ?? '(no output)';
+  }
+
+  private entryAt(at: number): LogEntry & { readonly record: LogRecord } {
+    const known = this.entries[at];
+    if (known !== undefined) return known;
+    const { machine, atNs, text, fields } = this.lines[at] as LogLine;
+    const following = (): string[] => {
+      const next = this.lines.slice(at + 1, at + 1 + continuationsMax);
+      const end = next.findIndex((line) => line.machine !== machine || line.atNs !== atNs);
+      return next.slice(0, end < 0 ? next.length : end).map((line) => line.text);
+    };
+    const entry = parseLogLine(text, fields, following);
+    const record = { machine, atMs: atNs / nsPerMs, text, ...entry.fields };
+    return (this.entries[at] = { ...entry, record });
   }
 }

@@ -18,6 +18,7 @@ import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import { defaultNemesis } from '../faults/default_nemesis.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
+import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
@@ -28,11 +29,14 @@ import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './clients.ts';
+import { explainedBy } from './earned_pass.ts';
+import { countFaultFamilies } from './fault_counts.ts';
 import { FaultInjector } from './fault_injector.ts';
 import { layoutOf, type ServiceGroup } from './layout.ts';
 import { VirtualMachine } from './machine.ts';
+import { countOperations } from './operation_kinds.ts';
 import { limitOperations } from './partial_workload.ts';
-import { fullySimulated, ProcessMachine } from './process.ts';
+import { ProcessMachine } from './process.ts';
 import {
   checkFinalState,
   checkModel,
@@ -41,6 +45,8 @@ import {
   watchLiveness,
   withEvidence,
 } from './properties.ts';
+import { Reads } from './reads.ts';
+import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
 import { World } from './world.ts';
@@ -75,10 +81,6 @@ const defaultRecoveryMs = 5000;
 /** How long the recovery phase waits for a boot or a graceful shutdown that is still in progress. */
 const settleTimeoutNs = 60_000 * nsPerMs;
 
-const readiness: Property = {
-  id: 'service/ready',
-  guarantee: 'Every service becomes ready and finishes its setup.',
-};
 const notIdle: Property = {
   id: 'workload/not-idle',
   guarantee: 'The workload sends at least one request. An idle run tests nothing.',
@@ -114,6 +116,7 @@ export class Run {
   private readonly request: RunRequest;
   private readonly options: RunOptions;
   private readonly clients: ClientPool<unknown>;
+  private readonly reads = new Reads();
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
   private woundDown = false;
@@ -128,7 +131,7 @@ export class Run {
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
-    this.request = request;
+    this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;
     this.world = world;
     this.injector = injector;
     this.services = layout.groups.map((group) => {
@@ -393,19 +396,29 @@ export class Run {
     for (const { goal, when } of scenario.sometimes) if (when?.(state) === true) world.reached(goal);
     const checks = reports.flatMap((report) => report.checks);
     const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
-    // These violations come first, because they mean that the scenario did not run as written.
-    const fundamental = found.filter(({ id }) => id === fullySimulated.id || id === readiness.id);
     const verdict = {
       passed:
         found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
       checks,
-      violations: [...new Set([...fundamental, ...found])],
+      violations: rootCauseFirst(world, found),
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
     };
-    return this.describe(
-      verdict,
-      reports.flatMap(({ linearizations = [] }) => linearizations),
-    );
+    const activity = this.activity();
+    const linearizations = reports.flatMap((report) => report.linearizations ?? []);
+    return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
+  }
+
+  private activity(): Activity {
+    const { world, injector } = this;
+    const { scenario } = this.request;
+    const { mustEarnPass = false, workload, operationKind } = scenario;
+    const history = mustEarnPass && workload !== undefined ? this.clients.history() : [];
+    return {
+      faults: countFaultFamilies(injector.record, injector.faults, world.links),
+      expectsFaults: mustEarnPass && injectsFaults(scenario),
+      reads: this.reads.list(world),
+      operations: countOperations(world, history, operationKind),
+    };
   }
 
   private describe(verdict: RunInfo['verdict'], linearizations: RunInfo['linearizations']): RunInfo {

@@ -78,6 +78,13 @@ export interface Scenario<
   readonly model?: HistoryModel;
   /** Whether the history's order must agree with real time (the default) or only with each client's order. */
   readonly consistency?: 'linearizable' | 'sequential';
+  /**
+   * Names the kind of an operation from its input. A test is inconclusive if some kind never succeeds. Return
+   * null for an operation that need not succeed. The default goes by the HTTP method and route, a field such as
+   * `op` or `type`, the first word, or else the names of the fields.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any
+  operationKind?(this: void, input: any): string | null;
 
   /** A fault script, or options for the default nemesis. A replay applies the recorded faults instead. */
   readonly nemesis?: Callback<FullNemesis, Script> | NemesisOptions;
@@ -119,6 +126,11 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   readonly sometimes: readonly Goal<Of>[];
   /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
   readonly expectsRequests?: boolean;
+  /**
+   * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true for
+   * a user's scenario. Built-in scenarios have coverage goals instead.
+   */
+  readonly mustEarnPass?: boolean;
 }
 
 /** A liveness property with its own deadline. */
@@ -158,8 +170,9 @@ export interface RunState<Of extends Machines = Machines> extends WorkloadRecord
   /** The state that each service exposes, by its name in `machines`. */
   readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
   /**
-   * Returns the log lines that start with `topic`, or whose JSON has it as `msg`, `message` or `event`.
-   * Without a topic, returns all lines.
+   * Returns the log lines whose message starts with `topic`. Colours, timestamps, levels and `[prefixes]` are
+   * skipped, and the message of a JSON line is its `msg`, `message` or `event`. Without a topic, returns all
+   * lines.
    */
   readonly logs: (topic?: string) => LogRecord[];
   /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */

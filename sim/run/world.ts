@@ -118,6 +118,11 @@ export class World implements Topology {
   readonly properties = new Map<string, Property>();
   /** @internal */
   readonly violations: Violation[] = [];
+  /**
+   * The violations that are known to have caused others. They are reported first.
+   * @internal
+   */
+  readonly rootCauses = new Set<Violation>();
   /** @internal */
   readonly counts = {
     crashes: 0,

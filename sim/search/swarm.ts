@@ -6,6 +6,8 @@
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { isAnnotation } from '../faults/schedule.ts';
+import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/earned_pass.ts';
+import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -99,6 +101,8 @@ export interface SwarmResult {
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
+  /** What the run exercised. Absent if it did not finish. */
+  readonly activity?: Activity;
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -138,6 +142,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     missed: goals(false),
     faults: faultsOf(info),
     ...failpointsOf(info),
+    ...(info.activity && { activity: info.activity }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }
@@ -217,6 +222,8 @@ function failure(violation: Violation, origin?: string): Failure {
 export interface SwarmTally {
   /** The number of runs, excluding canaries. */
   readonly runs: number;
+  /** Those runs. */
+  readonly results: readonly SwarmResult[];
   readonly failedRuns: number;
   readonly virtualNs: number;
   readonly traceEvents: number;
@@ -275,6 +282,7 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
   const runs = once.filter((result) => !result.canary);
   return {
     runs: runs.length,
+    results: runs,
     failedRuns: runs.filter(({ passed }) => !passed).length,
     virtualNs: sum(runs, ({ virtualNs }) => virtualNs),
     traceEvents: sum(runs, ({ traceEvents }) => traceEvents),
@@ -326,6 +334,24 @@ export function failureReasons(counted: SwarmTally, goalRuns: number): Structure
     );
   }
   return reasons;
+}
+
+/** Returns why a swarm without failures is inconclusive. The list is empty if it has earned a pass. */
+export function unearnedReasons(
+  { results }: SwarmTally,
+  scope: Scope,
+): (InconclusiveReason & { readonly scenario?: string })[] {
+  if (results.length === 0) return inconclusiveReasons([], scope);
+  return [...grouped(results, ({ scenario }) => scenario)].flatMap(([scenario, own]) => {
+    const activities = activitiesOf(own);
+    const reasons = activities.length === 0 ? [] : inconclusiveReasons(activities, scope);
+    return reasons.map((reason) => ({ ...reason, scenario }));
+  });
+}
+
+/** Returns what the finished runs exercised. */
+export function activitiesOf(results: readonly SwarmResult[]): Activity[] {
+  return results.flatMap(({ activity }) => activity ?? []);
 }
 
 /**

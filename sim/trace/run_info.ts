@@ -6,6 +6,7 @@
  */
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
+import type { Activity } from './activity.ts';
 import type { CheckResult, Violation } from './violation.ts';
 import { MessageError } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
@@ -27,6 +28,8 @@ export interface RunInfo {
   readonly lanes: readonly Lane[];
   readonly verdict: Verdict;
   readonly summary: RunSummary;
+  /** What the run exercised. Absent until it has been checked. */
+  readonly activity?: Activity;
   /** The scenario's coverage goals, and whether this run reached each. */
   readonly sometimes: readonly { readonly goal: string; readonly reached: boolean }[];
   /** For each key, a linearization of its client operations. Empty if none exists. */

@@ -27,6 +27,18 @@ export const violationSchema = z.object({
   evidence: arrayOf(integer),
 });
 
+/** An `Activity` in a file. */
+export const activitySchema = z.object({
+  faults: z.record(name, count),
+  expectsFaults: flag,
+  reads: arrayOf(
+    z.object({ property: text, source: text, isEmpty: flag, hint: message.optional(), isSuspect: flag.optional() }),
+  ),
+  operations: arrayOf(
+    z.object({ kind: text, parent: text.optional(), attempts: count, successes: count, failure: message.optional() }),
+  ),
+});
+
 /** A list of `ClientLoad` in a file or a link. */
 export const loadSchema = arrayOf(
   z.object({ client: count, operations: arrayOf(z.object({ first: count, last: count, atNs: count })) }),
@@ -80,6 +92,7 @@ const runInfo = z.object({
     revision: count,
     firedFailpoints: z.optional(arrayOf(name)),
   }),
+  activity: activitySchema.optional(),
   sometimes: arrayOf(z.object({ goal: text, reached: flag })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),

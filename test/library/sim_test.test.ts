@@ -28,14 +28,17 @@ const picky = scenario({
   check: ({ services }) => (services.a[0]?.program?.seed.endsWith('3') === true ? 'there was a three' : null),
 });
 
+const cwd = process.cwd();
 let folder = '';
 let testPath = '';
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-simtest-'));
   testPath = join(folder, 'store.test.ts');
   started.length = 0;
+  process.chdir(folder);
 });
 afterEach(() => {
+  process.chdir(cwd);
   rmSync(folder, { recursive: true });
   delete process.env['DETCD_SEED'];
 });
@@ -67,6 +70,25 @@ describe('simTest', () => {
     );
     expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*timeline: /);
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
+  });
+
+  it('gives each failing test its own timeline, even if the names and seeds are equal', async () => {
+    const messages = [await failureOf({ seeds: 3 }), await failureOf({ seeds: 3 })];
+    const [first, second] = messages.map((message) => /timeline: (.*)/.exec(message)?.[1]);
+    expect(first).toContain('/runs/store.test.ts/all-is-well-3');
+    expect(second).not.toBe(first);
+  });
+
+  it('is inconclusive if its check read nothing, unless a single seed is being reproduced', async () => {
+    const rare: Scenario = {
+      machines: { a: callback(({ log }) => (log('started'), {})) },
+      durationMs: 1000,
+      nemesis: { faults: [] },
+      check: ({ logs }) => logs('failover').length < 2,
+    };
+    expect(await failureOf({ seeds: 2 }, rare)).toContain('inconclusive after 2 seeds');
+    process.env['DETCD_SEED'] = '1';
+    expect(await failureOf({ seeds: 2 }, rare)).toBe('');
   });
 
   it('reports that shrinking ran out of time', async () => {

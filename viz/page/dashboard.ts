@@ -124,7 +124,9 @@ function fleetFailure(
 
 /** Renders a swarm's verdict, throughput, failures by signature, goals, failpoints and canary. */
 function swarmParts(report: SwarmReport): Child[] {
-  const { failures, reasons, passed } = report;
+  const { failures, inconclusive, passed } = report;
+  const reasons = [...report.reasons, ...inconclusive];
+  const notPassed = inconclusive.length > 0 ? t`? inconclusive` : t`\u2717 Failed`;
   return [
     h('h1', {}, t`A swarm`),
     h('p', { class: 'quiet' }, t`build ${report.build} \u00b7 ${report.files.join(', ')}`),
@@ -134,7 +136,7 @@ function swarmParts(report: SwarmReport): Child[] {
       h(
         'strong',
         {},
-        passed ? t`\u2713 Passed: no violation in ${count(report.runs)} runs` : t`\u2717 Failed`,
+        passed ? t`\u2713 Passed: no violation in ${count(report.runs)} runs` : notPassed,
       ),
       passed ? null : h('ul', {}, ...reasons.map((reason) => h('li', {}, translatedMessage(reason)))),
     ),

@@ -46,7 +46,7 @@ export {
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
 export { ProgramError } from '../../run/datagrams.ts';
 export type { FaultHooks } from '../../run/fault_injector.ts';
-export { type Finding, unique } from '../../run/findings.ts';
+export { type Finding, none, unique } from '../../run/findings.ts';
 export type { ClientNote, LogRecord } from '../../run/logs.ts';
 export type { NodeStatus, Process, ProcessMachine, RestartPolicy, Runtime } from '../../run/process.ts';
 export { VirtualMachine } from '../../run/machine.ts';

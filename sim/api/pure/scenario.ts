@@ -84,6 +84,7 @@ export const scenarioSchema: z.ZodObject = z
     windDownMs: milliseconds,
     model,
     consistency: z.enum(['linearizable', 'sequential']),
+    operationKind: plainFunction,
     nemesis: z.union([script, nemesisOptionsSchema]),
     always: z.record(z.string(), plainFunction),
     eventually: z.record(
@@ -94,6 +95,7 @@ export const scenarioSchema: z.ZodObject = z
     check: plainFunction,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
+    mustEarnPass: z.boolean(),
   } satisfies ShapeOf<CompleteScenario>)
   .partial();
 
@@ -112,6 +114,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     ...(name === undefined && { seedPrefix: '' }),
     // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
     expectsRequests: workload !== undefined && workload.length > 0,
+    mustEarnPass: true,
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,

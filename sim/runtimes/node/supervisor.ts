@@ -84,15 +84,13 @@ export class NodeRuntime implements Runtime {
         'Add a machine with that name, or list the address in the `absent` option of node().',
       ),
     ];
-    // If a server failed before it could listen, that failure is the better report.
-    const hasFailure = world.violations.some(({ id }) => id === noFailure.id);
     for (const [address, [caller, name, port, machines, where]] of this.attempts) {
       const isExpected =
         name.endsWith('.invalid') ||
         absent.some((each) => each === address || each === name || each.startsWith(`${address}:`));
       const wasReachable =
         port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
-      if (isExpected || wasReachable || (hasFailure && world.dns.resolve(name).length > 0)) continue;
+      if (isExpected || wasReachable || this.blameServer(world.dns.resolve(name), address)) continue;
       const fields = { machine: world.nameOf(caller), address };
       const message = msg(
         'node/unanswered',
@@ -101,6 +99,39 @@ export class NodeRuntime implements Runtime {
       );
       world.report(fullySimulated, message, { ...where, details });
     }
+  }
+
+  /**
+   * If one of these machines failed before it could listen, reports that as the root cause instead of the
+   * refused connection. Returns whether it did.
+   */
+  private blameServer(servers: readonly number[], address: string): boolean {
+    const { world } = this.context;
+    // Replicas that fail in the same way share one violation, so any machine of the group may have it.
+    const groups = servers.map((server) => world.lanes[server]?.group);
+    const names = world.lanes.filter(({ group }) => groups.includes(group)).map(({ name }) => name);
+    const failure = world.violations.find(
+      ({ id, fields: { machine } }) => id === noFailure.id && names.some((name) => name === machine),
+    );
+    const hasListened = [...tcpOf(world).everBound.values()].some(({ machine }) => servers.includes(machine));
+    if (failure !== undefined) {
+      if (!hasListened) world.rootCauses.add(failure);
+      return true;
+    }
+    // With `mayFail`, the exit is not a violation by itself.
+    const exit = world.exits.find(({ machine, code }) => code !== 0 && names.includes(machine));
+    if (exit === undefined || hasListened) return false;
+    const { machine, code, atMs } = exit;
+    world.report(
+      fullySimulated,
+      msg('node/never-listened', '{machine} exited with code {code} and never listened on {address}: {text}', {
+        machine,
+        code,
+        address,
+        text: world.logs.lastLineOf(machine, atMs),
+      }),
+    );
+    return true;
   }
 
   private hadFaults(bootNs: number): boolean {

@@ -1,0 +1,94 @@
+/**
+ * Reads values back from logs, in JSON or as `util.inspect` prints them. No JSON5 parser accepts the latter:
+ *
+ *     Invoice { id: 7n, at: 2024-01-01T00:00:00.000Z, note: `it's "paid"`, lines: [Array] }
+ *
+ * Class names are dropped. What JSON cannot express, such as a date or a bigint, becomes a string.
+ */
+
+const quoted = /\s*("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\\n]|\\.)*`)/y;
+const className = String.raw`(?:(?:[A-Z][\w$]*(?:\(\d+\))?|\[Object: null prototype\]) )?`;
+const objectStart = new RegExp(String.raw`\s*${className}\{`, 'y');
+const arrayStart = new RegExp(String.raw`\s*${className}\[`, 'y');
+/** A Map or a Set without nested braces, or a placeholder such as `[Object]` or `[Function: run]`. */
+const opaque = /\s*((?:Map|Set)\(\d+\) \{[^{}]*\}|\[[A-Z][^\]\n]*\])/y;
+const bareKey = /\s*([\w$]+)/y;
+const bareValue = /\s*([^\s,{}[\]][^,{}[\]\n]*)/y;
+const [colon, comma, objectEnd, arrayEnd] = [/\s*:/y, /\s*,/y, /\s*\}/y, /\s*\]/y];
+const constants = new Map<string, unknown>(Object.entries({ true: true, false: false, null: null, undefined }));
+const escapes: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
+const depthMax = 64;
+const invalid = Symbol('invalid');
+
+/** Parses the value at the start of `text` and ignores what follows. Returns undefined if there is none. */
+export function parseLiteral(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return parseInspected(text);
+  }
+}
+
+function parseInspected(text: string): unknown {
+  let at = 0;
+
+  function take(pattern: RegExp): string | undefined {
+    pattern.lastIndex = at;
+    const match = pattern.exec(text);
+    if (match === null) return undefined;
+    at = pattern.lastIndex;
+    return match[1] ?? match[0];
+  }
+
+  function list<Item>(end: RegExp, item: () => Item | typeof invalid): Item[] | typeof invalid {
+    const items: Item[] = [];
+    while (take(end) === undefined) {
+      const next = items.length > 0 && take(comma) === undefined ? invalid : item();
+      if (next === invalid) return invalid;
+      items.push(next);
+    }
+    return items;
+  }
+
+  function entry(depth: number): readonly [string, unknown] | typeof invalid {
+    const name = take(quoted);
+    const key = name === undefined ? take(bareKey) : unquote(name);
+    if (key === undefined || take(colon) === undefined) return invalid;
+    const parsed = value(depth);
+    return parsed === invalid ? invalid : [key, parsed];
+  }
+
+  function value(depth: number): unknown {
+    if (depth > depthMax) return invalid;
+    const string = take(quoted);
+    if (string !== undefined) return unquote(string);
+    const start = at;
+    const placeholder = take(opaque);
+    if (placeholder === '[Object: null prototype]') at = start;
+    else if (placeholder !== undefined) return placeholder;
+    if (take(objectStart) !== undefined) {
+      const entries = list(objectEnd, () => entry(depth + 1));
+      return entries === invalid ? invalid : Object.fromEntries(entries);
+    }
+    if (take(arrayStart) !== undefined) return list(arrayEnd, () => value(depth + 1));
+    const word = take(bareValue)?.trimEnd();
+    return word === undefined ? invalid : scalarOf(word);
+  }
+
+  const parsed = value(0);
+  return parsed === invalid ? undefined : parsed;
+}
+
+function scalarOf(word: string): unknown {
+  if (constants.has(word)) return constants.get(word);
+  if (/^-?\d+n$/.test(word)) return word.slice(0, -1);
+  return /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(word) ? Number(word) : word;
+}
+
+function unquote(literal: string): string {
+  return literal
+    .slice(1, -1)
+    .replaceAll(/\\(u[\da-fA-F]{4}|x[\da-fA-F]{2}|.)/g, (_, code: string) =>
+      code.length > 1 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (escapes[code] ?? code),
+    );
+}

@@ -1,0 +1,36 @@
+/** What a run exercised. Summed over seeds, it decides whether a pass was earned (sim/run/earned_pass.ts). */
+import type { StructuredMessage } from '../base/message.ts';
+
+/** What a run exercised. It is plain JSON. A built-in scenario records only its faults. */
+export interface Activity {
+  /** The number of injected faults, by family. Repairs do not count. */
+  readonly faults: Readonly<Record<string, number>>;
+  /** Whether the scenario's nemesis is meant to inject faults. */
+  readonly expectsFaults: boolean;
+  readonly reads: readonly PropertyRead[];
+  readonly operations: readonly KindOutcomes[];
+}
+
+/** One source of data that a property read. Sources that it passed to `none` are not listed. */
+export interface PropertyRead {
+  /** The property's id, such as `scenario/check`. */
+  readonly property: string;
+  /** As the user wrote it, such as `logs("charged")`. */
+  readonly source: string;
+  readonly isEmpty: boolean;
+  /** Why the source may be empty. */
+  readonly hint?: StructuredMessage;
+  /** Whether the hint shows a defect of the test, as opposed to an event that this seed did not have. */
+  readonly isSuspect?: boolean;
+}
+
+/** The outcomes of one kind of operation. */
+export interface KindOutcomes {
+  readonly kind: string;
+  /** A wider kind that includes this one: `POST` for `POST /orders`. */
+  readonly parent?: string;
+  readonly attempts: number;
+  readonly successes: number;
+  /** How the attempts usually ended. Present only if none succeeded. */
+  readonly failure?: StructuredMessage;
+}

@@ -1,0 +1,192 @@
+/** A pass needs data in the checks, a success of each kind of operation, and faults. */
+import { describe, expect, it } from 'vitest';
+import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { callback, etcd, none, refused, replay, run, type Scenario, unique } from '../../sim/api/library.ts';
+import { summarizePass } from '../../sim/api/pass_summary.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { resultOf, type SwarmResult, tally, unearnedReasons } from '../../sim/search/swarm.ts';
+import { chain } from './chain.ts';
+
+function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
+  const scenario = completeScenario(given, 'test.ts');
+  return Array.from({ length: seeds }, (_, at) =>
+    resultOf(runScenario({ scenario, seed: String(at + 1) }), false, { wallMs: 0, endedMs: 0 }),
+  );
+}
+
+function reasonsOf(given: Scenario, seeds?: number) {
+  const counted = tally(resultsOf(given, seeds));
+  expect(counted.groups).toEqual([]);
+  return unearnedReasons(counted, 'test');
+}
+
+const calm = { durationMs: 1000, nemesis: { faults: [] } };
+const logging = (...lines: string[]): Scenario => ({
+  ...calm,
+  machines: { app: callback(({ log }) => (lines.forEach((line) => log(line)), {}), { count: 1 }) },
+});
+
+describe('a property that read only empty data', () => {
+  it.each<[string, Scenario]>([
+    ['scenario/check', { check: ({ logs }) => unique(logs('paid'), 'id') }],
+    ['scenario/check', { check: ({ notes, nowMs }) => notes.every(({ ns }) => ns < nowMs) }],
+    ['scenario/check', { check: ({ file }) => !file('app', '/lost')?.includes('x') }],
+    ['scenario/check', { check: ({ logs }) => [none(logs('lost')), unique(logs('paid'), 'id')] }],
+    ['scenario/check', { check: ({ logs }) => none(logs('paid').filter(({ twice }) => twice)) }],
+    ['always/once', { always: { once: ({ logs }) => unique(logs('paid'), 'id') } }],
+    ['eventually/all', { eventually: { all: ({ logs }) => logs('sent').length === logs('got').length } }],
+  ])('is inconclusive: %s (%#)', (id, properties) => {
+    expect(reasonsOf({ ...logging('started'), ...properties })).toMatchObject([{ id }]);
+  });
+
+  it("is inconclusive if it read a service's empty collection", () => {
+    const check = ({ services }: { services: object }): void =>
+      unique(Object.values(Reflect.get(services, 'etcd').keys('/jobs/')));
+    expect(reasonsOf({ ...calm, machines: { etcd: etcd({ members: 1 }) }, check }, 1)).toMatchObject([
+      { fields: { sources: ["services.etcd.keys('/jobs/')"] } },
+    ]);
+  });
+
+  it.each([
+    ['charged 1', 'charge', { messageId: 'reads/near-topic', fields: { near: 'charged', lines: 1 } }],
+    ['info: charged', 'chagred', { messageId: 'reads/near-topic', fields: { near: 'charged' } }],
+    ['billing: charged', 'charged', { messageId: 'reads/topic-inside', fields: { example: 'billing: charged' } }],
+  ])('suggests a near match, and one seed is enough: %j for %j', (line, topic, hint) => {
+    const result = run({ ...logging(line), check: ({ logs }) => unique(logs(topic), 'id') });
+    expect(result).toMatchObject({ passed: false, violations: [] });
+    expect(result.checks.filter(({ status }) => status === 'unknown')).toMatchObject([
+      { id: 'scenario/check', detail: { fields: { hint } } },
+    ]);
+  });
+
+  it('is only marked in a single run if another seed may have the data', () => {
+    const result = run({ ...logging('started'), check: ({ logs }) => unique(logs('paid'), 'id') });
+    expect(result.passed).toBe(true);
+    expect(result.checks.find(({ id }) => id === 'scenario/check')?.status).toBe('not exercised');
+  });
+
+  it('stays inconclusive in a replay', () => {
+    expect(replay(run({ ...logging(), check: ({ logs }) => unique(logs('paid'), 'id') })).passed).toBe(false);
+  });
+
+  it('passes if one seed had data', () => {
+    const app = callback(({ log, random }) => (random.path.includes('/3') && log('paid', { id: 1 }), {}), {
+      count: 1,
+    });
+    const given: Scenario = { ...calm, machines: { app }, check: ({ logs }) => unique(logs('paid'), 'id') };
+    expect(reasonsOf(given, 2)).toHaveLength(1);
+    expect(reasonsOf(given, 3)).toEqual([]);
+  });
+});
+
+describe('none()', () => {
+  const properties: Scenario = {
+    check: ({ logs, exits, file }) => [none(logs('lost')), none(exits), none(file('app', '/core'))],
+    always: { intact: ({ logs }) => none(logs('corrupt')) },
+  };
+
+  it('asserts that something never happens', () => {
+    expect(reasonsOf({ ...logging(), ...properties })).toEqual([]);
+  });
+
+  it('fails with the lines as evidence', () => {
+    expect(run({ ...logging('ok', 'lost 7'), ...properties }).violations).toMatchObject([
+      { messageId: 'scenario/unexpected', fields: { count: 1 }, details: [{ fields: { text: 'lost 7' } }] },
+    ]);
+  });
+});
+
+describe('the evidence of unique(values)', () => {
+  const check: Scenario['check'] = ({ logs }) => {
+    const [got, sent] = [logs('got'), logs('sent')];
+    unique(got.map(({ n }) => n));
+    return sent.length > 0;
+  };
+  const evidence = (...topics: string[]) =>
+    run({ ...logging(...topics.map((topic) => `${topic} { n: 1 }`)), check }).violations[0]?.details;
+
+  it('is the two lines that the values came from', () => {
+    const got = { fields: { text: 'got { n: 1 }' } };
+    expect(evidence('sent', 'got', 'got')).toMatchObject([got, got]);
+  });
+
+  it('is left out if two topics have the same values', () => {
+    expect(evidence('sent', 'sent', 'got', 'got')).toEqual([]);
+  });
+});
+
+describe('a kind of operation that never succeeded', () => {
+  it.each([
+    ['never-delivers', '{key, value}'],
+    ['refuses-writes', '{key, value}'],
+    ['refuses-reads', '{key}'],
+  ] as const)('is inconclusive: a chain that %s', (bug, kind) => {
+    expect(reasonsOf(chain(bug), 1)).toMatchObject([{ id: 'workload/operations-succeed', fields: { kind } }]);
+    expect(run(chain(bug))).toMatchObject({ passed: false, violations: [] });
+  });
+
+  it('does not occur in a correct chain', () => {
+    expect(reasonsOf(chain())).toEqual([]);
+  });
+
+  /** The server responds to the first request, and gives `failure` for the second. */
+  const sending = (good: unknown, bad: unknown, failure: unknown = refused): Scenario => ({
+    ...calm,
+    machines: {
+      app: callback(() => ({
+        onRequest: (request, respond) => respond(JSON.stringify(request) === JSON.stringify(good) || failure),
+      })),
+    },
+    *workload(client) {
+      yield* client.sleep(100);
+      yield* client.request(1, good);
+      yield* client.request(1, bad);
+    },
+  });
+
+  it.each([
+    [{ op: 'get', key: 'a' }, { op: 'put', key: 'a' }, refused, 'put'],
+    [['GET', 'a'], ['SET', 'a', 1], { error: 'read-only' }, 'SET'],
+    ['get a', 'set a 1', { ok: false }, 'set'],
+    [{ get: 'a' }, { set: 'a' }, refused, '{set}'],
+  ])('is told from %j without glue: %j', (good, bad, failure, kind) => {
+    expect(reasonsOf(sending(good, bad, failure), 1)).toMatchObject([{ fields: { kind, attempts: 3 } }]);
+  });
+
+  it('can be named or exempted with `operationKind`', () => {
+    const given = sending({ n: 1 }, { n: -1 });
+    const named = (kind: string | null): Scenario => ({
+      ...given,
+      operationKind: ({ n }) => (n < 0 ? kind : 'deposit'),
+    });
+    expect(reasonsOf(given, 1)).toEqual([]);
+    expect(reasonsOf(named('withdraw'), 1)).toMatchObject([{ fields: { kind: 'withdraw' } }]);
+    expect(reasonsOf(named(null), 1)).toEqual([]);
+    expect(() => run(named(undefined as never))).toThrow('`operationKind`');
+  });
+});
+
+it('a swarm without runs is inconclusive', () => {
+  expect(unearnedReasons(tally([]), 'test')).toMatchObject([{ messageId: 'earned/no-run' }]);
+});
+
+it('the summary of a pass counts faults by family, without their repairs', () => {
+  const results = resultsOf({
+    machines: { app: callback(({ log }) => (log('up'), {})) },
+    durationMs: 2000,
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(500);
+      nemesis.isolate(1);
+      nemesis.links({ delayMeanMs: 50 });
+      yield* nemesis.bounce(2, 100);
+      nemesis.links({});
+      nemesis.heal();
+      yield* nemesis.bounce(3, 100);
+    },
+    sometimes: [{ goal: 'always', when: () => true }, { goal: 'never' }],
+    check: ({ logs }) => logs('up').length > logs('dwon').length,
+  });
+  expect(summarizePass(results)).toBe(
+    "0 operations, 12 faults (crash 6, network 3, partition 3), 1 of 2 goals reached; always empty: logs('dwon')",
+  );
+});
