@@ -3,7 +3,7 @@
  * cluster. The guided search reruns a scenario and mutates the fault schedules of runs that reached new
  * states.
  */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { BugId } from '../../core/bugs.ts';
 import { explore, type ExploreBounds, type ExploreResult } from '../../sim/services/etcd/raft_search.ts';
 import { type GuidedResult, exploreGuided } from '../../sim/search/guided.ts';
@@ -26,7 +26,8 @@ import { countFaults, formatRow } from '../shared/run_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { durationText, replayCommand } from '../../sim/api/command_lines.ts';
-import { writeRunFiles } from '../../sim/api/run_files.ts';
+import type { RunRequest } from '../../sim/run/run.ts';
+import { claimDirectory, writeRunFiles } from '../../sim/api/run_files.ts';
 import { violationKey } from '../../sim/trace/violation.ts';
 
 const defaultBudgetMs = 60_000;
@@ -192,7 +193,7 @@ function runGuided(flags: ExploreFlags, name: string): number {
   const plain = search(false, runsMax ?? guided?.runs);
   const parts = [...(guided === null ? [] : [['guided', guided] as const]), ['new seeds', plain] as const];
   const failures = new Map(parts.flatMap(([, { failures: found }]) => [...found]));
-  const traces = writeTraces(failures, flags, request.scenario.name);
+  const traces = writeTraces(failures, flags, request, name);
   if (json) {
     const summaries = parts.map(([part, { runs, mutants, states, corpus: kept }]) => ({
       part,
@@ -249,10 +250,12 @@ function runGuided(flags: ExploreFlags, name: string): number {
 function writeTraces(
   failures: ReadonlyMap<string, RunFile>,
   flags: ExploreFlags,
-  scenario: string,
+  { scenario, source }: RunRequest,
+  path: string,
 ): ReadonlyMap<string, string> {
-  if (flags.out === false) return new Map();
-  const directory = flags.out ?? join('runs', `guided-${scenario}`);
+  if (flags.out === false || failures.size === 0) return new Map();
+  const directory =
+    flags.out ?? claimDirectory(join('runs', `guided-${scenario.name}`), [source && resolve(path)]);
   return new Map(
     [...failures].map(([signature, file], i) => [
       signature,

@@ -181,7 +181,9 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     resume,
     goalRuns,
     // Creating the file claims it, so that swarms which start together get different folders.
-    file: resultsPath(flags.out, fileName(shard), resume, (path) => resume ? existsSync(path) : !createExclusively(path, '')),
+    file: resultsPath(flags.out, fileName(shard), resume, (path) =>
+      resume ? existsSync(path) : !createExclusively(path, ''),
+    ),
   };
 }
 

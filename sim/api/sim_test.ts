@@ -177,7 +177,10 @@ export async function runSimTest(
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
-      const [headline, ...details] = problem === null ? explainFailure(request, file, options, directoryFor(testPath, name, seed)) : problem;
+      const [headline, ...details] =
+        problem === null
+          ? explainFailure(request, file, options, directoryFor(testPath, name, seed))
+          : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
@@ -256,7 +259,12 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
 }
 
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 }: SimTestOptions, directory: string): string[] {
+function explainFailure(
+  request: RunRequest,
+  file: RunFile,
+  { shrinkMs = 10_000 }: SimTestOptions,
+  directory: string,
+): string[] {
   const {
     violations: [violation],
     checks,

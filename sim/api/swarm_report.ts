@@ -90,7 +90,11 @@ export function collect(
 }
 
 /** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
-export function exitCodeOf({ reasons, missing, inconclusive }: CampaignResults): number {
+export function exitCodeOf({
+  reasons,
+  missing,
+  inconclusive,
+}: Pick<CampaignResults, 'reasons' | 'missing' | 'inconclusive'>): number {
   if (reasons.length > 0) return exitCodes.failed;
   return missing.length + inconclusive.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
 }
@@ -205,7 +209,8 @@ function verdictLines(collected: CampaignResults, style: Style): string[] {
     ];
   const held = `no violation in ${plural(counted.runs, 'run')}`;
   const open = doubts(collected);
-  if (open.length === 0) return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
+  if (open.length === 0)
+    return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
   const unearned = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
   const reason = unearned === '' ? held : `${held}, but not exercised: ${unearned}`;
   return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];

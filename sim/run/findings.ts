@@ -64,7 +64,10 @@ export function unique(items: readonly unknown[], field?: string): void {
         value: key,
       });
       throw Object.assign(new Error(finding.message), {
-        finding: field === undefined ? { ...finding, values: items } : { ...finding, logs: [seen.get(key), item] },
+        finding:
+          field === undefined
+            ? { ...finding, comparedValues: items }
+            : { ...finding, logs: [seen.get(key), item] },
       });
     }
     seen.set(key, item);
@@ -112,7 +115,12 @@ export function watchNone(): readonly unknown[] {
 export function isEmptyData(value: unknown): boolean {
   if (Array.isArray(value) || typeof value === 'string') return value.length === 0;
   if (isPlainObject(value)) return Object.keys(value).length === 0;
-  return typeof value === 'object' && value !== null && Symbol.iterator in value && Reflect.get(value, 'size') === 0;
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    Symbol.iterator in value &&
+    Reflect.get(value, 'size') === 0
+  );
 }
 
 /** Calls a user's function. It may also return the reports of checkers that have properties of their own. */
@@ -170,9 +178,9 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
     message,
     messageId,
     fields,
-    values,
-    logs: records = values === undefined ? [] : duplicatesAmong(values, logs),
-  } = result as Partial<StructuredMessage & { logs: LogRecord[]; values: unknown[] }>;
+    comparedValues,
+    logs: records = comparedValues === undefined ? [] : duplicatesAmong(comparedValues, logs),
+  } = result as Partial<StructuredMessage & { logs: LogRecord[]; comparedValues: unknown[] }>;
   if (typeof message !== 'string')
     return msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
   const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);

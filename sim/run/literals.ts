@@ -15,7 +15,9 @@ const opaque = /\s*((?:Map|Set)\(\d+\) \{[^{}]*\}|\[[A-Z][^\]\n]*\])/y;
 const bareKey = /\s*([\w$]+)/y;
 const bareValue = /\s*([^\s,{}[\]][^,{}[\]\n]*)/y;
 const [colon, comma, objectEnd, arrayEnd] = [/\s*:/y, /\s*,/y, /\s*\}/y, /\s*\]/y];
-const constants = new Map<string, unknown>(Object.entries({ true: true, false: false, null: null, undefined }));
+const constants = new Map<string, unknown>(
+  Object.entries({ true: true, false: false, null: null, undefined }),
+);
 const escapes: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 const depthMax = 64;
 const invalid = Symbol('invalid');

@@ -102,7 +102,8 @@ function findFields(steps: readonly string[], following: () => string[]): Fields
   if (!line.startsWith('[Nest]')) return indentedFields(lines);
   // Nest prints each argument of `log('charged', { id })` as a line of its own.
   const next = withoutPrefixes(lines[0] ?? '').at(-1) ?? '';
-  const fields = next !== '' && objectLabel.test(next) ? firstObject([next, ...lines.slice(1)].join('\n')) : {};
+  const fields =
+    next !== '' && objectLabel.test(next) ? firstObject([next, ...lines.slice(1)].join('\n')) : {};
   // An object with a message is a record of its own, and must not be found twice.
   return messageKeys.some((key) => key in fields) ? {} : fields;
 }

@@ -43,12 +43,15 @@ export function countOperations(
     return { kind, attempts: operations.length, successes, ...failure };
   };
   if (operationKind !== undefined)
-    return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) => count(...group));
+    return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
+      count(...group),
+    );
   const byName = groupByInput(history, kindOf);
   const kinds = byName.size > kindsMax ? groupByInput(history, shapeOf) : byName;
   return [...kinds].flatMap(([kind, operations]) => {
     const routes = [...groupByInput(operations, routeOf)];
-    const common = routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= attemptsTelling);
+    const common =
+      routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= attemptsTelling);
     return [
       count(kind, operations),
       ...common.map(([route, own]) => ({ ...count(`${kind} ${route}`, own, isRouteServed), parent: kind })),
@@ -101,7 +104,9 @@ function shapeOf(input: unknown): string {
 function routeOf(input: unknown): string | null {
   if (!isHttp(input)) return null;
   const path = /^(?:\w+:\/\/[^/?#]*)?([^?#]*)/.exec(input.url)?.[1] || '/';
-  return path.replaceAll(/[^/]+/g, (segment) => (/\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment));
+  return path.replaceAll(/[^/]+/g, (segment) =>
+    /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,
+  );
 }
 
 // --- outcomes
@@ -157,7 +162,8 @@ function explainNoListener(world: World, input: unknown): StructuredMessage | un
   const bound = [...tcpOf(world).everBound.values()].filter(({ machine }) => machines.includes(machine));
   if (bound.some((each) => each.port === Number(port) && !each.isLocal)) return undefined;
   const address = `${name}:${port}`;
-  if (bound.length === 0) return msg('operations/no-listener', 'nothing ever listened on {address}', { address });
+  if (bound.length === 0)
+    return msg('operations/no-listener', 'nothing ever listened on {address}', { address });
   const listening = bound.map((each) => `${each.isLocal ? 'localhost' : name}:${each.port}`);
   return msg('operations/wrong-port', 'nothing ever listened on {address}, only on {listening}', {
     address,

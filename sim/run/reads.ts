@@ -124,11 +124,12 @@ class PropertyReads {
     // Numbers and flags such as `nowMs` describe the run, not what the system did.
     return viewOf(
       state,
-      (key, value) => Reflect.get(replaced, key) ?? (typeof value === 'object' ? this.record(key, value) : value),
+      (key, value) =>
+        Reflect.get(replaced, key) ?? (typeof value === 'object' ? this.record(key, value) : value),
     );
   }
 
-  /** Looks one level into a service's state: `services.etcd.keys('/jobs/')` is a source of its own. */
+  /** Looks one level into a service's state: `services.store.keys('/jobs/')` is a source of its own. */
   private serviceView(source: string, service: unknown): unknown {
     // Liveness is first polled after the faults, and an empty state, such as a drained queue, is often its goal.
     if (this.role === 'eventually') this.record(source, true);
@@ -144,7 +145,10 @@ class PropertyReads {
 }
 
 /** Returns an object with the same keys, whose values pass through `map` whenever they are read. */
-function viewOf<Target extends object>(target: Target, map: (key: string, value: unknown) => unknown): Target {
+function viewOf<Target extends object>(
+  target: Target,
+  map: (key: string, value: unknown) => unknown,
+): Target {
   const view = {};
   for (const key of Object.keys(target))
     Object.defineProperty(view, key, { enumerable: true, get: () => map(key, Reflect.get(target, key)) });
@@ -162,13 +166,17 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
   const messages = world.logs.messages();
   const wordCount = topic.split(' ').length;
   const topics = mostCommonFirst(
-    messages.flatMap((message) => /^\w[\w.-]*/.test(message) ? [firstWords(message, wordCount)] : []),
+    messages.flatMap((message) => (/^\w[\w.-]*/.test(message) ? [firstWords(message, wordCount)] : [])),
   );
   const containing = messages.filter((message) => message.toLowerCase().includes(topic.toLowerCase()));
   const near = nearName(topic, [...topics.keys()]);
   if (near !== undefined) {
     const fields = { topic, near, lines: topics.get(near) ?? 0 };
-    const hint = msg('reads/near-topic', 'no log has the topic `{topic}`; {lines} lines have `{near}`', fields);
+    const hint = msg(
+      'reads/near-topic',
+      'no log has the topic `{topic}`; {lines} lines have `{near}`',
+      fields,
+    );
     return { hint, isSuspect: true };
   }
   if (containing[0] !== undefined) {
@@ -188,17 +196,28 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
     const hint =
       first === undefined
         ? msg('reads/no-logs', 'no process logged anything')
-        : msg('reads/silent-exit', '{machine} exited with code {code} at {atNs}, and no process logged anything', {
-            machine: first.machine,
-            code: first.code,
-            atNs: Math.round(first.atMs * nsPerMs),
-          });
+        : msg(
+            'reads/silent-exit',
+            '{machine} exited with code {code} at {atNs}, and no process logged anything',
+            {
+              machine: first.machine,
+              code: first.code,
+              atNs: Math.round(first.atMs * nsPerMs),
+            },
+          );
     return { hint, isSuspect: true };
   }
-  const hint = msg('reads/other-topics', 'no log has the topic `{topic}`; the most common lines are {lines}', {
-    topic,
-    lines: [...mostCommonFirst(messages.map((each) => `\`${excerpt(each, '')}\``)).keys()].slice(0, topicsShown),
-  });
+  const hint = msg(
+    'reads/other-topics',
+    'no log has the topic `{topic}`; the most common lines are {lines}',
+    {
+      topic,
+      lines: [...mostCommonFirst(messages.map((each) => `\`${excerpt(each, '')}\``)).keys()].slice(
+        0,
+        topicsShown,
+      ),
+    },
+  );
   return { hint };
 }
 

@@ -32,10 +32,22 @@ export const activitySchema = z.object({
   faults: z.record(name, count),
   expectsFaults: flag,
   reads: arrayOf(
-    z.object({ property: text, source: text, isEmpty: flag, hint: message.optional(), isSuspect: flag.optional() }),
+    z.object({
+      property: text,
+      source: text,
+      isEmpty: flag,
+      hint: message.optional(),
+      isSuspect: flag.optional(),
+    }),
   ),
   operations: arrayOf(
-    z.object({ kind: text, parent: text.optional(), attempts: count, successes: count, failure: message.optional() }),
+    z.object({
+      kind: text,
+      parent: text.optional(),
+      attempts: count,
+      successes: count,
+      failure: message.optional(),
+    }),
   ),
 });
 

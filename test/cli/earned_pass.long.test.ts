@@ -33,6 +33,7 @@ it('scenario files with the same name get different folders, and each keeps its 
   const folder = project({ 'store.ts': reading('charged') });
   mkdirSync(join(folder, 'other'));
   writeFileSync(join(folder, 'other/store.ts'), reading('charged'));
-  for (const path of ['./store.ts', './other/store.ts', './store.ts']) expect(detcdIn(folder, 'run', path).code).toBe(0);
+  for (const path of ['./store.ts', './other/store.ts', './store.ts'])
+    expect(detcdIn(folder, 'run', path).code).toBe(0);
   expect(readdirSync(join(folder, 'runs'))).toEqual(['store-1', 'store-1.2']);
 });

@@ -45,10 +45,10 @@ it('swarm puts them in two groups', () => {
 });
 
 it('swarm shows both if they are strings that one check returns', () => {
-  const strings = twoBugs.replace(
-    'durationMs',
-    "check: ({ summary }) => (summary.crashes > 0 ? 'lost' : 'late'), durationMs",
-  );
+  // A process that throws would be reported first, as the root cause.
+  const strings = twoBugs
+    .replaceAll('throw new', 'void new')
+    .replace('durationMs', "check: ({ summary }) => (summary.crashes > 0 ? 'lost' : 'late'), durationMs");
   const { out } = detcdIn(project({ 's.mjs': strings }), 'swarm', './s.mjs', '--seeds', '8', '--jobs', '1');
   expect(out).toMatch(/lost\s+also: late|late\s+also: lost/);
 });

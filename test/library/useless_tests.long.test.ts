@@ -1,7 +1,7 @@
 /** Tests that check nothing must not pass, and the message must name the cause. */
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { node, type Scenario, unique } from '../../sim/api/library.ts';
+import { type Client, node, type Scenario, unique } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/api/sim_test.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 
@@ -13,7 +13,7 @@ const chargedOnce: Scenario = { check: ({ logs }) => unique(logs('charged'), 'in
 
 function requests(...calls: (readonly [method: string, url: string])[]): Scenario {
   return {
-    *workload(client) {
+    *workload(client: Client) {
       for (let i = 0; ; i++) {
         for (const [method, url] of calls) yield* client.fetch(url.replace('ID', String(i)), { method });
         yield* client.sleep(300);
@@ -24,7 +24,9 @@ function requests(...calls: (readonly [method: string, url: string])[]): Scenari
 
 /** Runs each program on a machine of its name. Returns the test's error message, or what it printed. */
 async function outcomeOf(programs: Record<string, string>, fields: Scenario, options = {}): Promise<string> {
-  const folder = project(Object.fromEntries(Object.entries(programs).map(([name, code]) => [`${name}.js`, code])));
+  const folder = project(
+    Object.fromEntries(Object.entries(programs).map(([name, code]) => [`${name}.js`, code])),
+  );
   const machines = Object.fromEntries(
     Object.keys(programs).map((name) => [name, node(join(folder, `${name}.js`), options)]),
   );
@@ -43,83 +45,106 @@ async function outcomeOf(programs: Record<string, string>, fields: Scenario, opt
   }
 }
 
-const useless: [name: string, programs: Record<string, string>, Scenario, cause: string, options?: object][] = [
+const useless: [name: string, programs: Record<string, string>, Scenario, cause: string, options?: object][] =
   [
-    'the workload calls the wrong port',
-    { api },
-    requests(['GET', 'http://api:8080/']),
-    'nothing ever listened on api:8080, only on api:80',
-  ],
-  [
-    'the server listens on localhost only',
-    { api: serve('response.end()', "80, '127.0.0.1'") },
-    requests(['GET', 'http://api/']),
-    'only on localhost:80',
-  ],
-  [
-    'a program calls the wrong port and swallows the error',
-    { api, shop: `fetch('http://api:81').then(() => console.log('charged', { invoice: 1 }), () => {});` },
-    chargedOnce,
-    'shop calls api:81, where nothing ever listens',
-  ],
-  [
-    'the workload calls a misspelt path',
-    { api: serve(`response.statusCode = request.url === '/orders' ? 200 : 404; response.end()`) },
-    requests(['POST', 'http://api/orders'], ['POST', 'http://api/payment/ID']),
-    '`POST /payment/*` never succeeded',
-  ],
-  [
-    'every write gets a 500',
-    { api: serve(`if (request.method === 'PUT') response.statusCode = 500; response.end('no such table')`) },
-    requests(['PUT', 'http://api/kv/ID'], ['GET', 'http://api/kv/ID']),
-    'no such table',
-  ],
-  [
-    'a missing await lets the program exit before its work',
-    { app: `const work = async () => { await new Promise((done) => setTimeout(done, 9)); console.log('charged'); }; work(); process.exit(0);` },
-    chargedOnce,
-    'app exited with code 0 at',
-  ],
-  [
-    'the check is asynchronous, and is not awaited',
-    { api },
-    { check: (async () => Promise.resolve(false)) as never },
-    'it returned a Promise',
-  ],
-  [
-    'the workload lacks a yield*',
-    { api },
-    {
-      *workload(client) {
-        void client.fetch('http://api/');
-        yield* client.sleep(10);
+    [
+      'the workload calls the wrong port',
+      { api },
+      requests(['GET', 'http://api:8080/']),
+      'nothing ever listened on api:8080, only on api:80',
+    ],
+    [
+      'the server listens on localhost only',
+      { api: serve('response.end()', "80, '127.0.0.1'") },
+      requests(['GET', 'http://api/']),
+      'only on localhost:80',
+    ],
+    [
+      'a program calls the wrong port and swallows the error',
+      { api, shop: `fetch('http://api:81').then(() => console.log('charged', { invoice: 1 }), () => {});` },
+      chargedOnce,
+      'shop calls api:81, where nothing ever listens',
+    ],
+    [
+      'the workload calls a misspelt path',
+      { api: serve(`response.statusCode = request.url === '/orders' ? 200 : 404; response.end()`) },
+      requests(['POST', 'http://api/orders'], ['POST', 'http://api/payment/ID']),
+      '`POST /payment/*` never succeeded',
+    ],
+    [
+      'every write gets a 500',
+      {
+        api: serve(`if (request.method === 'PUT') response.statusCode = 500; response.end('no such table')`),
       },
-    },
-    'yield*',
-  ],
-  ['the workload is idle', { api }, { workload: (client) => client.sleep(10) }, 'no client sent a request'],
-  [
-    'the program swallows its errors',
-    { app: `setInterval(() => { try { charge(); } catch (error) { console.log('retrying:', error.message); } }, 500);` },
-    chargedOnce,
-    '`retrying: charge is not defined`',
-  ],
-  ['`mayFail` hides a crash loop', { app: `throw new Error('no config');` }, chargedOnce, 'no config', { mayFail: true }],
-  ['the program hangs', { app: 'setInterval(() => {}, 1000);' }, chargedOnce, 'no process logged anything'],
-  [
-    'the topic is misspelt',
-    { app: chargeEverySecond(`'charged', { invoice: 1 }`) },
-    { check: ({ logs }) => unique(logs('charge'), 'invoice') },
-    'lines have `charged`',
-  ],
-  [
-    'the check reads the wrong file',
-    { app: `require('fs').writeFileSync('ledger', '1\\n1');` },
-    { check: ({ file }) => unique(file('app', '/ledger')?.split('\n') ?? []) },
-    "was empty: file('app', '/ledger')",
-  ],
-  ['the run ends before the first fault', { api }, { durationMs: 400, nemesis: {} }, 'injected no fault in 3 runs'],
-];
+      requests(['PUT', 'http://api/kv/ID'], ['GET', 'http://api/kv/ID']),
+      'no such table',
+    ],
+    [
+      'a missing await lets the program exit before its work',
+      {
+        app: `const work = async () => { await new Promise((done) => setTimeout(done, 9)); console.log('charged'); }; work(); process.exit(0);`,
+      },
+      chargedOnce,
+      'app exited with code 0 at',
+    ],
+    [
+      'the check returns a Promise, which is never awaited',
+      { api },
+      { check: (() => Promise.resolve(false)) as never },
+      'it returned a Promise',
+    ],
+    [
+      'the workload lacks a yield*',
+      { api },
+      {
+        *workload(client: Client) {
+          void client.fetch('http://api/');
+          yield* client.sleep(10);
+        },
+      },
+      'yield*',
+    ],
+    [
+      'the workload is idle',
+      { api },
+      { workload: (client: Client) => client.sleep(10) },
+      'no client sent a request',
+    ],
+    [
+      'the program swallows its errors',
+      {
+        app: `setInterval(() => { try { charge(); } catch (error) { console.log('retrying:', error.message); } }, 500);`,
+      },
+      chargedOnce,
+      '`retrying: charge is not defined`',
+    ],
+    [
+      '`mayFail` hides a crash loop',
+      { app: `throw new Error('no config');` },
+      chargedOnce,
+      'no config',
+      { mayFail: true },
+    ],
+    ['the program hangs', { app: 'setInterval(() => {}, 1000);' }, chargedOnce, 'no process logged anything'],
+    [
+      'the topic is misspelt',
+      { app: chargeEverySecond(`'charged', { invoice: 1 }`) },
+      { check: ({ logs }) => unique(logs('charge'), 'invoice') },
+      'lines have `charged`',
+    ],
+    [
+      'the check reads the wrong file',
+      { app: `require('fs').writeFileSync('ledger', '1\\n1');` },
+      { check: ({ file }) => unique(file('app', '/ledger')?.split('\n') ?? []) },
+      "was empty: file('app', '/ledger')",
+    ],
+    [
+      'the run ends before the first fault',
+      { api },
+      { durationMs: 400, nemesis: {} },
+      'injected no fault in 3 runs',
+    ],
+  ];
 
 it.each(useless)('does not pass if %s', async (...[, programs, fields, cause, options]) => {
   const outcome = await outcomeOf(programs, fields, typeof options === 'object' ? options : {});
@@ -130,14 +155,18 @@ it.each(useless)('does not pass if %s', async (...[, programs, fields, cause, op
 it.each([`'[billing] charged', { invoice: 1 }`, String.raw`'\x1b[32minfo\x1b[39m: charged {"invoice":1}'`])(
   'finds a double charge that is logged as %s',
   async (log) => {
-    expect(await outcomeOf({ app: chargeEverySecond(log) }, chargedOnce)).toContain('invoice 1 occurred twice');
+    expect(await outcomeOf({ app: chargeEverySecond(log) }, chargedOnce)).toContain(
+      'invoice 1 occurred twice',
+    );
   },
 );
 
 it('a useful test passes with one line, although a key is never found', async () => {
   const store = serve(`response.statusCode = request.url === '/kv/absent' ? 404 : 200; response.end()`);
   const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
-  expect(await outcomeOf({ api: store }, fields)).toMatch(/^PASSED {2}it works: 3 seeds, \d+ operations, no faults\n$/);
+  expect(await outcomeOf({ api: store }, fields)).toMatch(
+    /^PASSED {2}it works: 3 seeds, \d+ operations, no faults\n$/,
+  );
 });
 
 describe('the root cause comes first', () => {

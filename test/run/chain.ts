@@ -27,7 +27,7 @@ export function chain(bug?: ChainBug): Scenario {
       if (next === undefined) send(before ?? 0, { type: 'ack', upTo: durable });
       else if (acked < durable) send(next, { type: 'pass', from: acked, entries: log.slice(acked, durable) });
     };
-    const add = (entry: Entry): void => void disk.append('log', `${log.push(entry) - 1} ${entry.join(' ')};\n`);
+    const add = (entry: Entry): void => disk.append('log', `${log.push(entry) - 1} ${entry.join(' ')};\n`);
     const sync = (): void => {
       const { length } = log;
       disk.sync('log', () => {
@@ -53,7 +53,8 @@ export function chain(bug?: ChainBug): Scenario {
         }
         acked = Math.max(acked, message.upTo);
         if (before !== undefined) send(before, { type: 'ack', upTo: acked });
-        for (const [index, respond] of waiting) if (index <= acked && waiting.delete(index)) respond('stored');
+        for (const [index, respond] of waiting)
+          if (index <= acked && waiting.delete(index)) respond('stored');
       },
       onRequest({ key, value }: Request, respond) {
         if (!ready) return respond(refused);

@@ -1,7 +1,17 @@
 /** A pass needs data in the checks, a success of each kind of operation, and faults. */
 import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
-import { callback, etcd, none, refused, replay, run, type Scenario, unique } from '../../sim/api/library.ts';
+import {
+  callback,
+  type Client,
+  etcd,
+  none,
+  refused,
+  replay,
+  run,
+  type Scenario,
+  unique,
+} from '../../sim/api/library.ts';
 import { summarizePass } from '../../sim/api/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { resultOf, type SwarmResult, tally, unearnedReasons } from '../../sim/search/swarm.ts';
@@ -50,7 +60,11 @@ describe('a property that read only empty data', () => {
   it.each([
     ['charged 1', 'charge', { messageId: 'reads/near-topic', fields: { near: 'charged', lines: 1 } }],
     ['info: charged', 'chagred', { messageId: 'reads/near-topic', fields: { near: 'charged' } }],
-    ['billing: charged', 'charged', { messageId: 'reads/topic-inside', fields: { example: 'billing: charged' } }],
+    [
+      'billing: charged',
+      'charged',
+      { messageId: 'reads/topic-inside', fields: { example: 'billing: charged' } },
+    ],
   ])('suggests a near match, and one seed is enough: %j for %j', (line, topic, hint) => {
     const result = run({ ...logging(line), check: ({ logs }) => unique(logs(topic), 'id') });
     expect(result).toMatchObject({ passed: false, violations: [] });
@@ -137,7 +151,7 @@ describe('a kind of operation that never succeeded', () => {
         onRequest: (request, respond) => respond(JSON.stringify(request) === JSON.stringify(good) || failure),
       })),
     },
-    *workload(client) {
+    *workload(client: Client) {
       yield* client.sleep(100);
       yield* client.request(1, good);
       yield* client.request(1, bad);

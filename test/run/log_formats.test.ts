@@ -1,6 +1,6 @@
 /** `logs(topic)` finds the same record whichever logger printed it. */
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseLiteral } from '../../sim/run/literals.ts';
 import { Logs } from '../../sim/run/logs.ts';

@@ -124,12 +124,16 @@ export class NodeRuntime implements Runtime {
     const { machine, code, atMs } = exit;
     world.report(
       fullySimulated,
-      msg('node/never-listened', '{machine} exited with code {code} and never listened on {address}: {text}', {
-        machine,
-        code,
-        address,
-        text: world.logs.lastLineOf(machine, atMs),
-      }),
+      msg(
+        'node/never-listened',
+        '{machine} exited with code {code} and never listened on {address}: {text}',
+        {
+          machine,
+          code,
+          address,
+          text: world.logs.lastLineOf(machine, atMs),
+        },
+      ),
     );
     return true;
   }

@@ -100,7 +100,7 @@ it('a finished run is not retained in memory', () => {
       http2.connect('http://a:81').request().on('data', use);
       fetch('http://a').then(use);
       setInterval(use, 10);`,
-    'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('a.js') }, durationMs: 100, recoveryMs: 0 }`,
+    'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('a.js') }, durationMs: 100, recoveryMs: 0, nemesis: { faults: [] } }`,
   });
   const args = [
     '--max-old-space-size=100',

@@ -106,7 +106,7 @@ describe('merged results files', () => {
     expect(collect([one]).missing).toEqual([]);
     const last = readResults(written('m4.jsonl', [result('a', 2), result('a', 5)], shard(2)));
     expect(exitCodeOf(collect([one, last, three], { allShards: true }))).toBe(0);
-    expect(exitCodeOf({ reasons: [verbatim('x')], missing: ['y'] })).toBe(1);
+    expect(exitCodeOf({ reasons: [verbatim('x')], missing: ['y'], inconclusive: [] })).toBe(1);
   });
 
   it('must be of one build, and of the same scenario files', () => {
