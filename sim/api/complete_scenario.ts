@@ -44,7 +44,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   }
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
-    ...scenario,
+    ...guardMethods(file, scenario, ['operationKind']),
     ...(typeof workload === 'function' && { workload: guardScript(file, workload, clientRules) }),
     ...(setup && { setup: guardScript(file, setup, clientRules) }),
     ...(finalReads && { finalReads: guardScript(file, finalReads, clientRules) }),

@@ -105,6 +105,7 @@ export const scenarioSchema: z.ZodObject = z
     windDownMs: milliseconds,
     model,
     consistency: z.enum(['linearizable', 'sequential']),
+    operationKind: plainFunction,
     nemesis: z.union([script, nemesisOptionsSchema]),
     always: z.record(z.string(), plainFunction),
     eventually: z.record(
@@ -115,6 +116,7 @@ export const scenarioSchema: z.ZodObject = z
     check: plainFunction,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
+    mustEarnPass: z.boolean(),
   } satisfies ShapeOf<CompleteScenario>)
   .partial();
 
@@ -135,6 +137,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     // So is one whose input happens to be empty.
     expectsRequests:
       given.input === undefined && (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
+    mustEarnPass: true,
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,
