@@ -51,7 +51,7 @@ import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
 import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
-import { setupCompletes, WorkloadPhases } from './workload_phases.ts';
+import { WorkloadPhases } from './workload_phases.ts';
 import { programScript, type WorkloadRuntime } from './workload_program.ts';
 import { World } from './world.ts';
 
@@ -463,9 +463,11 @@ injector.isSuspended = this.phases.hasSetup;
   private activity(): Activity {
     const { world, injector } = this;
     const { scenario } = this.request;
-    const { mustEarnPass = false, workload, operationKind } = scenario;
-    const history = mustEarnPass && workload !== undefined ? this.clients.history() : [];
-    return {
+    const { mustEarnPass = false, workload, operationKind } = scenario;    // A write that succeeded in the setup must not hide that every write of the workload failed.
+    const outside = new Set(this.phases.operations);
+    const history =
+      mustEarnPass && workload !== undefined ? this.clients.history().filter(({ id }) => !outside.has(id)) : [];
+return {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
       expectsFaults: mustEarnPass && injectsFaults(scenario),
       reads: this.reads.list(world),

@@ -775,7 +775,7 @@ export class OrderingInvariants {
   ): void {
     this.checkCounts.watchDelivery++;
     if (responseKey(response) === responseKey(expected)) return;
-    const [given, next] = [formatWatchUpdate(response), sendText(expected)];
+    const [given, next] = [formatWatchUpdate(response), formatWatchUpdate(expected)];
     const description = msg(
       'client/wrong-watch-response',
       '{client} reads {given} from watch {watch}, but the next response was {next}',
