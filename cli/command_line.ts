@@ -16,7 +16,10 @@ interface CommandEntry {
   readonly name: string;
   /** One line for `detcd --help`. */
   readonly summary: string;
-  /** Imports the command. It is lazy because loading the simulator takes longer than many commands run. */
+  /**
+   * Imports the command's module. This happens only on demand, because loading the simulator takes longer
+   * than many commands take to run.
+   */
   readonly load: () => Promise<Definition>;
 }
 

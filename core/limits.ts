@@ -31,11 +31,14 @@ export const sharedEntryBytesMax = 64 * 1024;
 /** A marshalled request above this is refused before it is proposed (etcd --max-request-bytes, 1.5 MiB). */
 export const requestBytesMax = 1536 * 1024;
 /**
- * A member rejects requests while more entries than this are committed but not applied (etcd:
+ * A member rejects new v3 writes while more entries than this are committed but not applied (etcd:
  * maxGapBetweenApplyAndCommitIndex).
  */
 export const unappliedEntriesMax = 5000;
-/** Maximum operations in one txn, including nested txns (etcd --max-txn-ops). */
+/**
+ * Maximum operations in each list of a txn (compare, success, failure). A nested txn may use only what its
+ * parent leaves of the limit (etcd --max-txn-ops).
+ */
 export const txnOperationsMax = 128;
 /**
  * Maximum cost of a v2 store path, measured as depth times length in characters. Every directory stores its
@@ -57,9 +60,9 @@ export const v2HistoryBytesMax = 8 * 1024 * 1024;
  */
 export const storedNameBytesMax = 32_768;
 /**
- * Maximum number of key ranges that a txn reads, compares or deletes, including in nested txns. A txn without
- * nesting can just reach it. etcd's own limit does not add up sibling txns, so a 1 MB request could make
- * every member scan all keys 100,000 times.
+ * Maximum number of key ranges that a txn reads, compares or deletes, including in nested txns. It equals the
+ * most that a txn without nesting can have. etcd's own limit does not add up sibling txns, so a 1 MB request
+ * could make every member scan all keys 100,000 times.
  */
 export const txnRangesMax = 3 * txnOperationsMax;
 /**
@@ -85,8 +88,8 @@ export const quotaBytes = 2 * 1024 * 1024 * 1024;
 /** The leader compares the members' versions this often (etcd: monitorVersionInterval). */
 export const versionCheckIntervalMs = 5000;
 /**
- * All members must have been connected for this long before the membership may be changed (etcd:
- * HealthInterval).
+ * The strict reconfiguration check counts a member as connected only after this long without interruption
+ * (etcd: HealthInterval).
  */
 export const healthIntervalMs = 5000;
 /**
@@ -274,7 +277,9 @@ export type MemberLimits = {
   readonly messageBytesMax: number;
   /** The limit on unacknowledged MsgApps to one follower. Default: 512. */
   readonly inflightMessagesMax: number;
-  /** A member rejects requests while more entries than this are committed but not applied. Default: 5,000. */
+  /**
+   * A member rejects new writes while more entries than this are committed but not applied. Default: 5,000.
+   */
   readonly unappliedEntriesMax: number;
   /** The number of applied entries between snapshots. Default: 100,000. */
   readonly snapshotCount: number;
@@ -333,8 +338,8 @@ export type MemberLimits = {
 export const learnersMax = 1;
 
 /**
- * A client backs off this long, plus up to 10% jitter, each time its attempts have failed on a quorum of
- * members (etcd: clientv3).
+ * A client pauses this long, plus up to 10% jitter, whenever a call has failed on another majority of its
+ * endpoints (etcd: clientv3).
  */
 export const clientRetryMs = 25;
 /**
@@ -360,8 +365,9 @@ export const peerConnectionsMax = 256;
  */
 export const bodiesBytesMax = 256 * 1024 * 1024;
 /**
- * Maximum bytes of buffered responses that clients have not read yet, per connection and over all
- * connections. While the overall limit is exceeded, only small responses are buffered.
+ * Limits on the bytes of large responses that clients have not read yet, per connection and over all
+ * connections. Above a limit, further large responses are refused. `UnreadResponses` has one exception to the
+ * overall limit, for a connection with nothing unread.
  */
 export const unreadBytesMax = 128 * 1024 * 1024;
 export const allUnreadBytesMax = 512 * 1024 * 1024;
@@ -371,7 +377,7 @@ export const smallResponseBytes = 4096;
 export const responseChunkBytes = 32 * 1024;
 /** Bytes of large responses encoded per event loop turn, over all clients: 1 to 20 ms of CPU time. */
 export const responseBytesPerTurn = 512 * 1024;
-/** A keep-alive stream stops reading requests while this many renewals are pending. */
+/** A lease keep-alive stream stops reading requests once more than this many renewals are queued. */
 export const keepAlivesWaitingMax = 100;
 /** Deeper JSON is refused before it exhausts the stack. */
 export const jsonDepthMax = 1024;

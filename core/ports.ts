@@ -102,12 +102,13 @@ export function bytesOf(written: Uint8Array | BytesOnDemand): Uint8Array {
  * and removals are visible to reads immediately. File contents survive a crash only after `sync`, and
  * directory entries only after `syncDirectory`.
  *
- * Paths are relative and use '/'. Reads are synchronous, because a member reads only during recovery and
- * keeps the backend's pages in memory.
+ * Paths are relative and use '/'. Reads are synchronous, because a member reads only when it recovers or
+ * receives a snapshot. It keeps the backend's pages in memory.
  */
 export interface Disk {
   /**
-   * Writes at an offset. Creates the file if it is missing and zero-fills any gap. A `Uint8Array` is copied.
+   * Writes at an offset. Creates the file if it is missing and zero-fills any gap. The caller may reuse a
+   * `Uint8Array` afterwards.
    */
   write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void;
   truncate(path: string, sizeBytes: number): void;

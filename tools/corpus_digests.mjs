@@ -1,5 +1,6 @@
-// Makes three short runs of every built-in scenario with the compiled code, and prints their trace digests as
-// JSON. It imports no Node module, so any JavaScript engine that has a `process` global can run it.
+// Runs every built-in scenario briefly with three seeds, using the compiled code, and prints the trace
+// digests as JSON. It imports no Node module, so any JavaScript engine that has a `process` global can run
+// it.
 import { allScenarios } from '../dist/scenarios/catalogue.js';
 import { runScenario } from '../dist/sim/run/run.js';
 

@@ -11,7 +11,7 @@ import { root } from './setup.mjs';
 const platform = { linux: 'linux', darwin: 'darwin', win32: 'win' }[process.platform] ?? process.platform;
 const suffix = process.platform === 'win32' ? '.exe' : '';
 
-/** The Node versions to compare, without the current one. */
+/** The major versions of Node to test, except the version that runs this script. */
 const nodeVersions = ['20', '22', '24'].filter((version) => version !== process.versions.node.split('.')[0]);
 export const engines = [
   ...nodeVersions.map((version) => ({

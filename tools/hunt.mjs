@@ -9,7 +9,7 @@ bundle();
 const record = `${root}/scenarios/bugs/hunted.ts`;
 const given = process.argv.slice(2);
 const seeds = given.includes('--seeds') ? [] : ['--seeds', '2000'];
-// Exit code 1 is accepted: a bug that the search misses is recorded too.
+// Exit code 1 means that some bug was not found. That is accepted, because such a result is recorded too.
 run(process.execPath, [`${root}/bin/detcd.mjs`, 'bugs', 'hunt', ...given, ...seeds, '--record', record], {
   okCodes: [0, 1],
 });

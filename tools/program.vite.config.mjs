@@ -23,7 +23,10 @@ const program = {
   library: at('sim/api/library.ts'),
 };
 
-/** Inlines the data of `detcd list`, which loads in a tenth of the time that the scenarios take. */
+/**
+ * A plugin that embeds the scenario list in the bundle as plain data. `detcd list` loads that in a tenth of
+ * the time that loading the scenarios would take.
+ */
 const listedScenarios = {
   name: 'listed-scenarios',
   async load(id) {
@@ -108,8 +111,8 @@ export default defineConfig(({ mode }) => ({
         // Keeps the source names in stack traces.
         minifyInternalExports: false,
         minify: false,
-        // The maps embed the sources. Their paths stay under dist/program, which is how detcd distinguishes
-        // its own stack frames from a user's.
+        // The source maps embed the sources. Keep their paths under dist/program, because detcd uses that
+        // prefix to tell its own stack frames from a user's.
         sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
         codeSplitting: {
           groups: [

@@ -1,6 +1,6 @@
-// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with provenance. The release workflow's
-// environment gives the repository and the tag. The registry accepts a provenance statement only if
-// package.json names that repository.
+// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with npm provenance. The repository and
+// the tag come from the release workflow's environment variables. The script adds the repository to
+// package.json, because the registry rejects a provenance statement otherwise.
 import { execSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

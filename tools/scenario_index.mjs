@@ -16,7 +16,10 @@ function findScenarios() {
     });
 }
 
-/** Returns the source of index.ts. Listed scenarios keep their order, and new ones are appended. */
+/**
+ * Returns the source of index.ts. Scenarios that are already in that file keep their order, and new ones are
+ * appended.
+ */
 export function renderScenarioIndex() {
   const found = findScenarios();
   const listed = readFileSync(index, 'utf8').split('= [')[1]?.match(/\w+/g) ?? [];

@@ -48,7 +48,8 @@ async function wholePage(root: string): Promise<string> {
       rolldownOptions: { output: { codeSplitting: false }, checks: { pluginTimings: false } },
     },
   });
-  if (Array.isArray(built) || !('output' in built)) throw new Error('standalone page: expected Vite to return a single build result');
+  if (Array.isArray(built) || !('output' in built))
+    throw new Error('standalone page: expected Vite to return a single build result');
   const html = built.output.find(({ fileName }) => fileName === page);
   if (html?.type !== 'asset') throw new Error(`standalone page: the build has no ${page}`);
   let text = String(html.source);

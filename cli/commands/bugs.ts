@@ -81,7 +81,10 @@ export function defineBugs(command: CliCommand): void {
     .runs(huntBugs);
 }
 
-/** Prints every bug with the number of runs that the last recorded search needed to find it. */
+/**
+ * Prints every injectable bug, with the number of random runs that the last recorded `detcd bugs hunt` needed
+ * to find it.
+ */
 function listBugs([extra]: readonly string[], flags: JsonFlags): number {
   if (extra !== undefined)
     throw new UsageError(`detcd bugs: expected "run", "hunt" or no subcommand, got "${extra}".`);
@@ -125,8 +128,8 @@ function asJson({ bug, finding }: GalleryEntry): object {
 }
 
 /**
- * Runs the script that reproduces a bug. Exits with 0 if the checker catches the bug, since that is the goal
- * here.
+ * Runs the script that reproduces a bug. Exits with 0 if the check that should catch the bug fails, because a
+ * caught bug is the goal here.
  */
 function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }): number {
   const [bug, ...more] = bugsNamed(name);
@@ -264,7 +267,10 @@ async function huntBugs(names: readonly string[], flags: HuntFlags): Promise<num
   return exitCodes[verdict];
 }
 
-/** A bug to search for, with the script that names the scenarios to try. */
+/**
+ * A bug to search for, with its reproduction script. The search does not run that script, but uses its `hunt`
+ * list of scenarios to try.
+ */
 interface HuntTarget {
   readonly bug: InjectedBug;
   readonly script: BugScript;

@@ -159,7 +159,7 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
     refused: refused.length,
   };
   if (page !== undefined) writePage(page, checked, refused);
-  // A file that could not be read was not checked, so the whole cannot have passed.
+  // A file that could not be read was not checked, so the overall verdict cannot be a pass.
   const verdict =
     total.violation > 0 ? 'failed' : total.unknown + total.refused > 0 ? 'inconclusive' : 'passed';
   if (json) printJson({ files: results, total });
@@ -199,7 +199,9 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
 interface CheckedFile {
   readonly file: string;
   readonly result: HistoryCheckResult;
-  /** The file name of its timeline, next to the HTML summary. Null if none was written. */
+  /**
+   * The file name of this history's timeline, which is next to the HTML summary. Null if none was written.
+   */
   readonly timeline: string | null;
 }
 
@@ -228,7 +230,7 @@ function checkFile(path: string, options: HistoryCheckOptions): CheckedHistory |
   }
 }
 
-/** Small enough to stay in the CPU cache. */
+/** The size of the chunks in which JSON lines are decoded. It is small enough to stay in the CPU cache. */
 const chunkBytes = 1 << 16;
 
 /**
@@ -236,7 +238,8 @@ const chunkBytes = 1 << 16;
  * than V8's maximum string length is rejected, whatever its format.
  */
 function parseHistory(bytes: Buffer): ParsedHistory {
-  // 0xef starts a byte order mark, which counts as whitespace but is not valid JSON.
+  // A file that starts with a byte order mark (first byte 0xef) goes to the general parser, because the mark
+  // is not valid JSON.
   const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, chunkBytes));
   if (!isOurs || bytes.length > constants.MAX_STRING_LENGTH)
     return parseRecorded(bytes.toString('utf8'), requireHeapSpace);
@@ -324,8 +327,9 @@ function writePage(path: string, checked: readonly CheckedFile[], refused: reado
 }
 
 /**
- * Writes a history's timeline next to the summary (`verdicts.html` gets `verdicts.1.html`), and returns its
- * name.
+ * Writes a history's timeline next to the HTML summary (`verdicts.html` gets `verdicts.1.html`), and returns
+ * the timeline's file name. Returns null if the history has no operations to draw, or if the viewer has not
+ * been built.
  */
 function writeTimeline(
   page: string,

@@ -302,7 +302,10 @@ interface DbDump {
   readonly buckets: readonly DumpedBucket[];
   /** The problem, or null if the file is intact. The pages and buckets may still be readable. */
   readonly damage: string | null;
-  /** Whether the state in the other meta page is intact. Set only for a damaged file. */
+  /**
+   * A database has two meta pages, for its last two commits. This is true if the newer commit's tree is
+   * corrupt but the older commit's tree is intact.
+   */
   readonly otherStateWhole: boolean;
 }
 
@@ -331,7 +334,10 @@ function dumpDb(file: Uint8Array): DbDump {
   return { ...head, pages: null, buckets: [], damage: read.error, otherStateWhole };
 }
 
-/** Reports an invalid meta page. The file still opens, but the lost page may have been the newer one. */
+/**
+ * Describes an invalid meta page, or returns null if both are valid. With one invalid meta page the file
+ * still opens, but that page may have held the latest commit.
+ */
 function metaDamage(metas: readonly (Meta | null)[]): string | null {
   const slot = metas.indexOf(null);
   return slot < 0

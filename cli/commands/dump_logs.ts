@@ -151,7 +151,10 @@ function damageLines({ damage }: WalDump, style: Style): string[] {
   return [style(`DAMAGED  ${file} at byte ${grouped(offsetBytes)}`, 'red'), `  ${text}`, `  ${consequence}`];
 }
 
-/** Converts the dump for --json. Data is base64, and ids are hexadecimal as in etcd. */
+/**
+ * Converts the dump for --json. Ids are hexadecimal, as in etcd. Each entry's raw data is included in base64,
+ * without hiding passwords or tokens.
+ */
 function logsJson(dump: LogsDump): unknown {
   const { wal, snaps } = dump;
   const { shown, more } = selected(dump);

@@ -94,7 +94,7 @@ function runExhaustive(flags: ExploreFlags): number {
     throw new UsageError(
       `--members: expected a whole number from 1 to ${exploredMembersMax}, got "${members}".`,
     );
-  // The set is frozen because all explored states share it.
+  // The set of injected bugs is frozen because all explored states share it.
   const bugs = Object.freeze(new TrackedBugs(flags.bug?.map(etcdBugNamed)));
   const budget = new Budget(flags.time ?? defaultBudgetMs, 'explore', !json);
   const found = explore({
@@ -188,7 +188,8 @@ function runGuided(flags: ExploreFlags, name: string): number {
     return covered;
   };
   const guided = flags.plain === true ? null : search(true, runsMax);
-  // Run as many fresh seeds as the guided search made runs, so that the two results can be compared.
+  // Run as many fresh seeds as the guided search had runs, so that the two results can be compared. With
+  // --plain there was no guided search, and --runs or --time sets the limit.
   const plain = search(false, runsMax ?? guided?.runs);
   const parts = [...(guided === null ? [] : [['guided', guided] as const]), ['new seeds', plain] as const];
   const failures = new Map(parts.flatMap(([, { failures: found }]) => [...found]));
@@ -243,8 +244,8 @@ function runGuided(flags: ExploreFlags, name: string): number {
 }
 
 /**
- * Writes each failing run's trace, because a seed cannot reproduce a mutated fault schedule. Returns the
- * paths by violation key.
+ * Writes the trace of the first run with each violation, because a seed cannot reproduce a mutated fault
+ * schedule. Returns the paths by violation key. Writes nothing with --no-out.
  */
 function writeTraces(
   failures: ReadonlyMap<string, RunFile>,

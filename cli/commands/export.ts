@@ -149,7 +149,7 @@ interface Exported {
   readonly member: number;
   readonly mode: ImageMode;
   readonly atNs: number;
-  /** If false, the member was down and its disk is as its last crash left it. */
+  /** Whether the member was running at the time of the export. */
   readonly wasUp: boolean;
   readonly directory: string;
   readonly image: DiskImage;

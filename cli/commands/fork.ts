@@ -132,7 +132,8 @@ function resolveNames(fault: object, faults: FaultRegistry, { lanes, dns, sizes 
       if (typeof given !== 'string') return [given];
       const numbers = dns.resolve(given);
       if (numbers.length > 0 && !isClient) return numbers;
-      // Clients are numbered from 1, and their lanes follow those of the machines.
+      // A fault names a client by its client number, which starts at 1. DNS returns an endpoint number
+      // instead, in which the clients come after all machines.
       const [first = 0] = numbers;
       if (first > sizes.machines) return [first - sizes.machines];
       const known = lanes.slice(isClient ? sizes.machines + 1 : 1).map(({ name }) => name);
@@ -154,8 +155,8 @@ function resolveNames(fault: object, faults: FaultRegistry, { lanes, dns, sizes 
 }
 
 /**
- * Returns the user's faults that had no effect, and are therefore missing from the run's fault schedule.
- * Examples are a crash of a member that is already down, and a disk fault that was refused because the
+ * Returns the user's faults that the run skipped, and that are therefore missing from its fault schedule.
+ * Examples are a `kill` of a member that is already down, and a disk fault that was refused because the
  * cluster could not have recovered from it.
  */
 function withoutEffect(

@@ -163,7 +163,10 @@ const stepNs = 5_000_000;
  */
 const openingNs = 900_000_000;
 
-/** Boots the members in a throwaway simulation until each has applied its committed entries. */
+/**
+ * Boots the members in a throwaway simulation until each has applied its committed entries. Returns each
+ * member's revision, key count and hash, or the reason why a member did not get that far.
+ */
 function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): OpenResult {
   const run = openRun({ ...request, faultSchedule: [] });
   const { processes, world } = clusterOf(run);

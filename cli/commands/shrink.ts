@@ -30,8 +30,8 @@ const defaultBudgetMs = 60_000;
 const jobsMax = 1024;
 
 /**
- * By default, worker threads are used only if one run takes longer than this, because they need about this
- * long to start and warm up.
+ * Without --jobs, worker threads are used only if one run takes longer than this, because starting and
+ * warming up the threads takes about as long.
  */
 const longRunMs = 1000;
 
@@ -150,7 +150,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   return exitCodes.passed;
 }
 
-/** Describes why the search ended: the run is minimal, or the time ran out. */
+/** Describes why shrinking ended: nothing more could be removed, or the time ran out. */
 function outcomeText({ exhausted, accepted }: ShrinkResult): string {
   if (exhausted && accepted === 0)
     return 'The run was already minimal: removing any single part loses the violation.';

@@ -122,7 +122,10 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
 interface SwarmOptions {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
-  /** The scenarios that the user chose. `scenarioIn` also finds the scenario of the canary runs. */
+  /**
+   * The scenarios that the user chose. This list need not include the scenario that canary runs use, which
+   * `scenarioIn` looks up separately.
+   */
   readonly scenarios: readonly ChosenScenario[];
   readonly jobs: number;
   readonly timeMs: number;
@@ -160,8 +163,8 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     jobs,
   } = flags;
   // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
-  // they are off by default. So is the check of the goals, because an injected bug can make a goal
-  // unreachable.
+  // they are off by default. With --bug, coverage goals are not checked by default either, because an
+  // injected bug can make a goal unreachable.
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
   const { goalRuns = bugs.length > 0 ? 0 : goalRunsDefault } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
@@ -213,8 +216,9 @@ function fileName({ number, count }: Shard): string {
 }
 
 /**
- * Returns the path of the results file. Without `out`, it is in the first of `runs/swarm`, `runs/swarm-2`,
- * ... that has no results yet, or with `resume` in the last one that has.
+ * Returns the path of the results file. Without `out`, the file goes into the first of `runs/swarm`,
+ * `runs/swarm-2`, ... that has no results yet. With `resume`, it is instead in the last of those folders that
+ * already has results, if any does.
  */
 export function resultsPath(
   out: string | undefined,
@@ -230,7 +234,8 @@ export function resultsPath(
 }
 
 /**
- * Returns the scenario with this name. It is either one that the user chose, or the one that canary runs use.
+ * Returns the scenario with this name: one that the user chose, or the scenario for canary runs (self-tests
+ * with an injected bug).
  */
 function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
   const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
@@ -377,7 +382,10 @@ export function progressLine(
 
 const redrawMs = 200;
 
-/** A progress line on stderr that is rewritten in place. It is off when stderr is not a terminal. */
+/**
+ * A progress line on stderr that is rewritten in place. It is shown only if `on` is true and stderr is a
+ * terminal.
+ */
 class SwarmProgress {
   private readonly on: boolean;
   private readonly limits: SessionLimits;

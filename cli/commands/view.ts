@@ -1,7 +1,7 @@
 /**
- * `detcd view`: serves the built viewer on localhost. Besides the viewer's files it serves at most the one
- * file that the command line names: a trace, or a user's scenario, bundled as a module for the viewer's
- * worker.
+ * `detcd view`: serves the built viewer on localhost. Besides the viewer's own files, it serves only the file
+ * that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
+ * the viewer's web worker can simulate it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

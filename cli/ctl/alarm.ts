@@ -40,8 +40,8 @@ function alarmsOutput(response: AlarmResponse): CtlOutput {
   const { header, alarms } = response;
   return messageOutput(schema.alarmResponse, response, {
     simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
-    // etcd sends no header in an alarm response, so print one only if it is there. etcdctl panics in this
-    // case with `-w fields`.
+    // Print the header only if the response has one, because etcd sends none in an alarm response. (etcdctl
+    // assumes a header, and panics with `-w fields`.)
     fields: () =>
       join([
         ...(header === undefined ? [] : [headerFields(header)]),

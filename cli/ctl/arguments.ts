@@ -69,8 +69,8 @@ export function splitLine(line: string): readonly string[] {
 }
 
 /**
- * Encodes bytes as an argument string. Invalid UTF-8 would not survive decoding, so it is kept raw after
- * `rawMark`.
+ * Encodes bytes as an argument string that `argumentBytes` decodes again. Bytes that are not valid UTF-8 are
+ * stored one per character, after the prefix `rawMark`.
  */
 function encodeArgument(bytes: ByteString): string {
   const text = toText(bytes);

@@ -128,7 +128,7 @@ export function checkCommands(loads: Readonly<Record<string, CheckLoad>> = perfL
   return [perfCommand(loads), datascale];
 }
 
-/** The workload of a check. */
+/** The write load that `check perf` or `check datascale` generates. */
 interface CheckLoad {
   /** The number of concurrent writers. */
   readonly writers: number;
@@ -243,7 +243,7 @@ function progressBar(
   };
 }
 
-/** etcdctl's pass thresholds. */
+/** The thresholds with which etcdctl decides whether `check perf` passes. */
 const throughputShareMin = 0.9;
 const slowestSecondsMax = 0.5;
 const deviationSecondsMax = 0.1;

@@ -1,7 +1,7 @@
 /**
  * Runs core/client over real connections. The core client handles endpoint selection, retries and watch
- * resumption, just as in a simulation. This file supplies gRPC and the real clock, and drives its generator
- * scripts with promises.
+ * resumption, just as in a simulation. This file supplies gRPC and the real clock. The core client's
+ * operations are generators, which `CtlClient.run` turns into promises.
  */
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { errorFromMessage, type ErrorResponse, errors, grpcCodes } from '../../core/api/errors.ts';
@@ -154,7 +154,7 @@ export class CtlClient {
 
 type WatchCall = ClientDuplexStream<WatchRequest, WatchResponse>;
 
-/** Implements the core client's ports with gRPC and the real clock. */
+/** Implements the core client's I/O interfaces (`ClientPorts`) with gRPC and the real clock. */
 class GrpcPorts implements ClientPorts {
   readonly clock: RealClock;
   readonly random = systemRandom;
@@ -259,7 +259,10 @@ class GrpcPorts implements ClientPorts {
     else stream.call.write(request);
   }
 
-  /** Does nothing, because HTTP/2 has its own flow control. */
+  /**
+   * The core client calls this when it has consumed a watch response, for flow control. Nothing is needed
+   * here, because HTTP/2 has its own flow control.
+   */
   takeStream(): void {}
 
   closeStream(id: StreamId): void {
@@ -268,7 +271,7 @@ class GrpcPorts implements ClientPorts {
     stream?.call?.cancel();
   }
 
-  // --- scripts
+  // --- Resuming the client's generators, and shutting down
 
   resume(wait: WaitId, result: unknown): void {
     this.onResume(wait, result);

@@ -9,7 +9,7 @@ import type { CtlOutput } from './output.ts';
 /** The context in which a command runs. */
 export interface Ctl {
   readonly io: CtlIo;
-  /** The command's own flags and the global ones. */
+  /** The values of the command's own flags and of the global flags. */
   readonly flags: FlagValues;
   readonly endpoints: readonly string[];
   readonly commandTimeoutMs: number;
@@ -34,7 +34,7 @@ export interface ConnectChoice {
 export interface CtlArguments {
   /** The positional arguments after the command name. */
   readonly words: readonly string[];
-  /** The number of positional arguments before `--`. */
+  /** The number of positional arguments before `--`, or the number of all of them if there is no `--`. */
   readonly beforeDash: number;
 }
 

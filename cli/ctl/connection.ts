@@ -47,7 +47,9 @@ export interface TlsChoice {
   readonly certFile: string;
   readonly keyFile: string;
   readonly skipsVerification: boolean;
-  /** Disables TLS for endpoints that have no scheme. */
+  /**
+   * If true, an endpoint without a scheme uses plaintext, unless a CA file or a client certificate is given.
+   */
   readonly insecureTransport: boolean;
 }
 
@@ -61,7 +63,10 @@ export function tlsChoiceOf(flags: FlagValues): TlsChoice {
   };
 }
 
-/** Returns the TLS options for a plain HTTPS request. Throws CtlFailure. */
+/**
+ * Returns the TLS options for an HTTPS request that is not gRPC, such as reading /metrics. Throws CtlFailure
+ * if a file cannot be read.
+ */
 export function clientTlsOf(tls: TlsChoice): ConnectionOptions {
   const [ca, cert, key] = [read(tls.caFile), read(tls.certFile), read(tls.keyFile)];
   return {
@@ -137,7 +142,10 @@ const reconnectMsMax = 1000;
  */
 const keepaliveMsMin = 10_000;
 
-/** Turns off grpc-js's own logging. It is not called with --debug. */
+/**
+ * Turns off grpc-js's own logging and Node's deprecation warnings. `detcd ctl` calls this unless --debug is
+ * given.
+ */
 export function silenceGrpc(): void {
   setLogVerbosity(logVerbosity.NONE);
   // grpc-js sets the TLS server name even for an IP address, which makes Node print a deprecation warning.

@@ -169,7 +169,7 @@ function snapshotOf(members: readonly ClusterMember[], ids: NodeIdTable): Snapsh
 }
 
 const stepToken = 1;
-/** How often to retry the directory lock. */
+/** How often to retry locking a data directory that another process holds. */
 const lockRetryMs = 200;
 
 function notDefragmented(directory: string, reason: string): CtlFailure {

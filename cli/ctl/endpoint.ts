@@ -28,7 +28,10 @@ async function endpointsOf(ctl: Ctl): Promise<readonly string[]> {
   return members.flatMap(({ clientURLs }) => clientURLs.map(toText));
 }
 
-/** Calls one endpoint, without failover. */
+/**
+ * Passes `use` a client that is connected only to `endpoint`, so that requests cannot fail over to another
+ * member. Closes the client afterwards.
+ */
 async function callOne<Result>(
   ctl: Ctl,
   endpoint: string,

@@ -12,7 +12,10 @@ export const ctlExit = {
   badArgs: 128,
 } as const;
 
-/** Ends a command with an exit code. The message is printed to stderr after "Error: ". */
+/**
+ * Ends a command with an exit code. The message is printed to stderr after "Error: ". An empty message prints
+ * nothing.
+ */
 export class CtlFailure extends Error {
   override readonly name = 'CtlFailure';
   readonly code: number;

@@ -222,7 +222,9 @@ export function positionalIndexes(args: readonly string[], known: readonly FlagS
 }
 
 const prefix = 'ETCDCTL_';
-/** Variables that are not flags: the API version and the keys for `watch`. */
+/**
+ * The ETCDCTL_ variables that do not correspond to a flag: the API version, and the key range for `watch`.
+ */
 const others = ['ETCDCTL_API', 'ETCDCTL_WATCH_KEY', 'ETCDCTL_WATCH_RANGE_END'];
 
 /**

@@ -98,7 +98,10 @@ const listLeases: CtlCommand = {
   },
 };
 
-/** Renews the lease once and returns its TTL, or null if it does not exist. */
+/**
+ * Renews the lease once and prints the response. Returns the lease's TTL, or null if the lease does not
+ * exist.
+ */
 async function renew(client: CtlClient, ctl: Ctl, ID: bigint): Promise<number | null> {
   const result = await orExit(client.call('lease_keep_alive', { ID }), ctlExit.badConnection);
   if (result.TTL <= 0) return null;

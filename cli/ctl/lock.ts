@@ -17,7 +17,10 @@ import { runProgram } from './process_io.ts';
 
 /** The default session TTL (clientv3: concurrency). */
 const sessionSeconds = 60;
-/** The timeout of each wait for a lock or a leader. */
+/**
+ * How long to wait for a lock or for leadership before failing. `elect --listen` instead waits again after
+ * this time.
+ */
 const waitMs = 24 * 60 * 60 * 1000;
 const closeMs = 3000;
 
@@ -107,7 +110,10 @@ ETCD_LOCK_REV are in the program's environment`,
   },
 };
 
-/** Reads the leader's key as a range response. Returns null if it has changed since `modRevision`. */
+/**
+ * Reads the election leader's key as a range response. Returns null if the read fails, or if the key has
+ * changed since `modRevision`.
+ */
 function* leaderPair(client: EtcdClient, name: ByteString, modRevision: number) {
   const got = yield* client.range({
     ...prefixRange(`${name}/` as ByteString),
@@ -127,7 +133,7 @@ async function observe(ctl: Ctl, client: CtlClient, name: ByteString): Promise<v
     if (leader === 'interrupted') return;
     if (leader === null) continue;
     const response = await client.run(leaderPair(client.api, name, leader.modRevision));
-    // If the leader has changed in the meantime, the next iteration prints it.
+    // If the leader's key has changed in the meantime, the next iteration prints the newer state.
     if (response !== null) ctl.show(rangeOutput(response));
   }
 }

@@ -8,8 +8,8 @@ import type { CtlIo } from './command.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 
 /**
- * Reads stdin by line or as a whole. It opens stdin only on first use, so that a command that does not read
- * it leaves it to its child programs.
+ * Reads stdin by line or as a whole. Stdin is opened only on first use. If a command never reads stdin, a
+ * child program that the command starts can therefore read it.
  */
 class Input {
   private lines: string[] = [];
@@ -101,7 +101,8 @@ export function processIo(): CtlIo {
     readSecret,
     environment: process.env,
     get interrupted() {
-      // Install the handlers lazily. Other commands keep Node's default of exiting on these signals.
+      // Install the signal handlers only when a command first reads `interrupted`. Commands that never read
+      // it keep Node's default of exiting on these signals.
       interrupted ??= new Promise((resolve) => {
         process.once('SIGINT', () => resolve());
         process.once('SIGTERM', () => resolve());

@@ -94,7 +94,7 @@ async function runParsed(command: CtlCommand, rest: readonly string[], io: CtlIo
 interface CommandMatch {
   /** Null if the arguments name no command, or only a group such as `lease`. */
   readonly command: CtlCommand | null;
-  /** The positional arguments. */
+  /** The positional arguments, including the command name. */
   readonly words: readonly string[];
   /** All arguments except the command name. */
   readonly rest: readonly string[];

@@ -127,8 +127,8 @@ async function begin(client: CtlClient, printer: Printer, { options, program }: 
 }
 
 /**
- * Reads and discards the watch's updates, so that they don't accumulate. `Printer` gets the same responses as
- * the client's observer.
+ * Reads and discards the watch's updates, so that they don't accumulate. Nothing is lost: `Printer` is
+ * registered as the client's observer, and receives the same responses that way.
  */
 async function drain(client: CtlClient, handle: WatchHandle): Promise<void> {
   for (;;) {

@@ -70,7 +70,10 @@ function readOne(command: string, path: string): ImportedMember {
   }
 }
 
-/** Checks that several directories cover every member of one cluster exactly once. */
+/**
+ * Throws UsageError unless the directories cover every member of one cluster exactly once. A single directory
+ * is always accepted.
+ */
 function checkTogether(command: string, found: readonly ImportedMember[]): void {
   const [first] = found;
   if (first === undefined || found.length === 1) return;
@@ -117,7 +120,7 @@ interface StoredRevisions {
 
 /**
  * Describes the first revision at which a member's database differs from the first member's. Compares only
- * the range of revisions that both have. Returns null if they agree.
+ * the range of revisions that both have, and skips members without a database. Returns null if they agree.
  */
 export function firstDifference(found: readonly ImportedMember[]): string | null {
   const [first, ...others] = found.flatMap(({ path, directory }) => {
@@ -274,8 +277,8 @@ function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): read
 
 /**
  * Returns the index of the last entry applied to the database, or null if the database is missing or corrupt.
- * Adds any problem to `faults`. A missing database is no problem if the log starts at index 1, because
- * replaying the log rebuilds it.
+ * Adds any problem to `faults`. A missing database is a problem only if there is a snapshot. Otherwise
+ * replaying the whole log rebuilds the database.
  */
 function readAppliedIndex(disk: Disk, snapshotIndex: number, faults: string[]): number | null {
   const size = disk.sizeBytes(dbPath);

@@ -28,14 +28,17 @@ import { hexId } from './readable.ts';
 /** The locations of a member's WAL and snapshot directories. */
 interface MemberPaths {
   readonly disk: ReadOnlyDisk;
-  /** Paths relative to `disk`. `snap` is null if that directory is missing or empty. */
+  /**
+   * The WAL and snapshot directories, relative to `disk`. `snap` is null if the snapshot directory is missing
+   * or empty.
+   */
   readonly wal: string;
   readonly snap: string | null;
 }
 
 /**
- * Locates the WAL, given a data directory, its `member` or its `member/wal`. Throws UsageError if there is
- * none.
+ * Locates the WAL, given a data directory, its `member`, its `member/wal`, or any other directory of WAL
+ * segments. Throws UsageError if there is no WAL.
  */
 export function findMember(command: string, path: string): MemberPaths {
   mustBeDirectory(command, path);
@@ -128,7 +131,10 @@ export function dumpWal(disk: Disk, directory: string): WalDump {
   };
 }
 
-/** Classifies the damage by trying to open the WAL. */
+/**
+ * Classifies WAL damage by reading the log as a starting member would. `row` is the WAL's last gap-free
+ * sequence of segments.
+ */
 function verdictOn(disk: Disk, directory: string, row: readonly SegmentName[]): WalDamage['verdict'] {
   try {
     readLog(disk, directory, row, null, new NodeIdTable());

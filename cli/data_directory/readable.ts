@@ -6,8 +6,8 @@ const printedBytesMax = 96;
 
 const openBrace = 0x7b;
 
-// Control and format characters (including bidi overrides), private-use and unassigned code points, and line
-// separators.
+// Matches the characters that are unsafe to print on a terminal: control and format characters (including
+// text-direction overrides), private-use and unassigned code points, and line separators.
 const unsafe = /[\p{C}\p{Zl}\p{Zp}]/u;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
@@ -36,7 +36,7 @@ function characterStart(bytes: Uint8Array, end: number): number {
   return end;
 }
 
-/** The fast path: ASCII that needs no escaping. */
+/** Matches ASCII text that needs no escaping, which is the common case. */
 const printable = /^[ !#-[\]-~]*$/;
 
 function escaped(bytes: Uint8Array): string {
@@ -81,7 +81,8 @@ function sequenceLength(first: number): number {
 function decoded(bytes: Uint8Array): string | null {
   try {
     const text = decoder.decode(bytes);
-    // The decoder strips a byte order mark, so treat that as undecodable.
+    // The decoder strips a byte order mark and returns an empty string. Treat the mark as undecodable, so
+    // that it is printed as an escape.
     return text.length === 0 ? null : text;
   } catch {
     return null;

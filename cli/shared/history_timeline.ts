@@ -22,7 +22,7 @@ interface DescribedOperation {
   readonly response: string;
 }
 
-/** Jepsen logs have no timestamps, so each line is drawn as one millisecond. */
+/** A Jepsen history's times are line numbers, so each line is drawn as one millisecond. */
 const nsPerLine = 1_000_000;
 
 /** Returns the run file, or null if the history has no operations to draw (recipes, or only watches). */

@@ -14,8 +14,8 @@ interface ListedScenario {
 }
 
 /**
- * The catalogue as `detcd list` shows it. `tools/program.vite.config.mjs` evaluates this module at build time
- * and bundles only the data, because importing the scenarios would load the simulator.
+ * The built-in scenarios as `detcd list` shows them. `tools/program.vite.config.mjs` evaluates this module at
+ * build time and bundles only the data, because importing the scenarios would load the simulator.
  */
 export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...modelScenarios].map(
   (scenario) => {

@@ -21,7 +21,7 @@ import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 export interface ReportOptions {
   /** Lists every check, goal and knob. */
   readonly verbose?: boolean | undefined;
-  /** More statistics, from `formatRow`. */
+  /** Extra rows for the statistics section, each formatted with `formatRow`. */
   readonly rows?: readonly string[];
   /** Replaces the run's own verdict line. */
   readonly verdict?: string;
@@ -106,8 +106,8 @@ function wrappedRow(label: string, value: string): string {
 }
 
 /**
- * Counts the run's members, machines and clients for the title, as in `3 members`. Spare nodes, which are not
- * part of the initial cluster, are not counted.
+ * Counts the run's members, machines and clients for the title, as in `3 members`. Spare machines, which are
+ * not part of the initial cluster, are not counted.
  */
 function sizesOf({ lanes, options: { spares = 0 } }: RunInfo): string[] {
   return (['member', 'machine', 'client'] as const).flatMap((kind) => {

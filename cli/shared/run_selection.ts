@@ -47,7 +47,8 @@ export function runChoice(
 }
 
 /**
- * Returns the run that the flags select. `name` is a built-in scenario's name or the path of a scenario file.
+ * Returns the request for one run of a scenario, with the seed and other options from the flags. `name` is a
+ * built-in scenario's name or the path of a scenario file.
  */
 export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
   const chosen = resolveScenario(name);

@@ -163,7 +163,10 @@ export function* measureProtobuf<T>(
 }
 
 interface ProtobufPart {
-  /** Encodes the tag and length of `body`, or a whole segment if there is no body. */
+  /**
+   * Encodes the start of this part: the field's tag and length if `body` follows, and otherwise the whole
+   * field.
+   */
   readonly writeHead: () => ProtobufWriter;
   readonly body: MeasuredMessage | null;
 }

@@ -86,7 +86,7 @@ export function httpStatusOf(code: GrpcCode): number {
   return httpStatuses.get(code) ?? 500;
 }
 
-// --- writing
+// --- Encoding messages as JSON
 
 /**
  * Encodes a message as etcd 3.4's JSON gateway does. Fields keep their .proto names and order, and zero
@@ -167,7 +167,7 @@ const shortEscapes: ReadonlyMap<string, string> = new Map([
   ['\t', '\\t'],
 ]);
 
-// --- reading
+// --- Decoding messages from JSON
 
 /**
  * Decodes a message as etcd's gateway does. It accepts .proto or camelCase field names, integers as numbers
@@ -317,7 +317,10 @@ export class JsonError extends Error {
 
 type JsonObject = ReadonlyMap<string, JsonValue>;
 
-/** An integer of up to 20 characters is a `bigint`. Any other JSON number is a `number`. */
+/**
+ * A parsed JSON value. An integer literal of up to 20 characters becomes a `bigint`, and any other number a
+ * `number`.
+ */
 type JsonValue = null | boolean | number | bigint | string | readonly JsonValue[] | JsonObject;
 
 /** Parses JSON. Unlike JSON.parse, it preserves 64-bit integers as bigints. Throws JsonError. */

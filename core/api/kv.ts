@@ -96,7 +96,10 @@ export interface RangeResponse extends MessageOf<typeof rangeResponse> {}
 export const putRequest = messageSchema('etcdserverpb.PutRequest', {
   key: bytes(1),
   value: optional(bytes(2)),
-  /** Absent or 0: the key is detached from its lease. */
+  /**
+   * The lease to attach the key to. If absent or 0, the key has no lease afterwards, unless `ignore_lease` is
+   * set.
+   */
   lease: optional(int64Id(3)),
   /** If true, the response includes the previous key-value pair. */
   prev_kv: optional(bool(4)),
@@ -112,7 +115,7 @@ export const putResponse = messageSchema('etcdserverpb.PutResponse', {
   header,
   prev_kv: optional(message(2, keyValue)),
 });
-/** etcd's PutResponse. It has `prev_kv` only if the request set `prev_kv`. */
+/** etcd's PutResponse. It has `prev_kv` only if the request set `prev_kv` and the key existed. */
 export interface PutResponse extends MessageOf<typeof putResponse> {}
 
 export const deleteRangeRequest = messageSchema('etcdserverpb.DeleteRangeRequest', {
@@ -219,9 +222,13 @@ function comparedField({ result, target, key, ...raw }: RawCompare): Compare {
 }
 
 /**
- * Translates a compare with an unknown enum value into a VERSION compare with etcd's outcome. In etcd, an
- * unknown target compares as equal. An unknown result always holds, except that a VALUE compare needs the key
- * to exist. A version is 0 for a missing key and never negative, so it can express each case.
+ * Translates a compare with an unknown enum value into a VERSION compare that has the same outcome as in
+ * etcd:
+ *
+ * - With an unknown target, the two sides count as equal.
+ * - With an unknown operator (`result`), the compare holds, except for a VALUE compare on a missing key.
+ *
+ * A version is 0 for a missing key and never negative, so a VERSION compare can express each case.
  */
 function unknownCompare(
   result: CompareResult | number,
@@ -244,8 +251,8 @@ export type RequestOp =
   | { readonly kind: 'txn'; readonly txn: TxnRequest };
 
 /**
- * Stands for a RequestOp with no oneof member set. Validation recognizes it by identity and returns a
- * specific error.
+ * Stands for a RequestOp that has none of range, put, delete_range and txn set. `validateRequest` recognizes
+ * it by identity and returns `keyNotFound`.
  */
 export const noOperation: RequestOp = { kind: 'put', put: { key: emptyByteString } };
 

@@ -26,7 +26,7 @@ export type AlarmAction = (typeof alarmAction.names)[number];
 export const alarmRequest = messageSchema('etcdserverpb.AlarmRequest', {
   /** Whether to list, raise or clear alarms. Default: GET. */
   action: optional(enumeration(1, alarmAction)),
-  /** The member that the alarm is about. For GET, absent or 0 selects all members. */
+  /** The member whose alarm to raise or clear. GET ignores it and lists the alarms of all members. */
   memberID: optional(uint64Id(2)),
   /** The alarm type. For GET, absent or NONE selects all types. */
   alarm: optional(enumeration(3, alarmType)),
@@ -42,7 +42,10 @@ export interface AlarmMember extends MessageOf<typeof alarmMember> {}
 export const alarmResponse = messageSchema('etcdserverpb.AlarmResponse', {
   /** etcd 3.4 omits the header. */
   header: optional(header),
-  /** For GET, the active alarms. Otherwise, the alarms that this request changed. */
+  /**
+   * For GET, the active alarms. For ACTIVATE, the requested alarm. For DEACTIVATE, the alarm if it was
+   * active.
+   */
   alarms: repeated(message<AlarmMember>(2, alarmMember)),
 });
 export interface AlarmResponse extends MessageOf<typeof alarmResponse> {}

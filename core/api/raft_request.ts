@@ -24,8 +24,8 @@ import { type WireCodec, wireCodec } from './wire.ts';
 
 export interface RequestHeader {
   /**
-   * Lets the proposing member match the result to the waiting client. 0 means that no client waits. A real
-   * etcd's ids use all 64 bits, and those above 2^53 decode as 0, since no local client waits for them.
+   * Lets the proposing member match the result to the waiting client. A real etcd's ids use all 64 bits.
+   * Those above 2^53 decode as 0, which is safe because no client of a detcd member waits for them.
    */
   readonly ID: number;
   /** The requesting user, if auth is enabled. */
@@ -178,8 +178,8 @@ const codecByKind: ReadonlyMap<string, RaftCodec> = new Map(codecs.map((codec) =
 const codecByNumber: ReadonlyMap<number, RaftCodec> = new Map(codecs.map((codec) => [codec.number, codec]));
 
 /**
- * Whether a client request is proposed unchanged. `authenticate` is proposed as `internal_authenticate`
- * instead.
+ * Whether this kind of client request can be stored in a Raft entry. That includes ranges, although a member
+ * serves them without the log. It excludes `authenticate`, which is proposed as `internal_authenticate`.
  */
 export function isRaftRequest(request: ClientRequest): request is ClientRequest & RaftRequest {
   return codecByKind.has(request.kind);
@@ -194,7 +194,10 @@ const entryWriter = new ProtobufWriter();
 export function encodeRaftRequest(entry: InternalRaftRequest): Uint8Array {
   const { header, request } = entry;
   const codec = codecByKind.get(request.kind);
-  if (codec === undefined) throw new RangeError(`a ${request.kind} request cannot be encoded as a Raft entry, because it is never proposed`);
+  if (codec === undefined)
+    throw new RangeError(
+      `a ${request.kind} request cannot be encoded as a Raft entry, because it is never proposed`,
+    );
   const writer = entryWriter;
   const body = (request as unknown as Readonly<Record<string, unknown>>)[request.kind];
   writer.reset();

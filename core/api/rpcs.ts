@@ -407,7 +407,7 @@ export function withMember(
 ): ClientResponse {
   if (response.kind === 'error') return response;
   const { kind } = response;
-  // The body is stored under the key `kind`, which TypeScript cannot narrow across the union.
+  // The body is stored in the property that `kind` names, which TypeScript cannot narrow across the union.
   const body = (response as unknown as Readonly<Record<string, { readonly header?: ResponseHeader }>>)[kind];
   if (body?.header === undefined) return response;
   const { cluster_id, member_id, raft_term } = member;
@@ -421,8 +421,9 @@ export function withMember(
 // --- stateless validation before a request is proposed (in etcd: the gRPC layer)
 
 /**
- * Returns the error response for an invalid request, or null if it may be proposed. As in etcd 3.4, some
- * checks happen only during apply: an excessive TTL, a missing revision, and an empty user or role name.
+ * Validates a request without looking at the store. Returns the error response, or null if the request may
+ * proceed. As in etcd 3.4, some errors are detected only during apply: an excessive TTL, an unreadable
+ * revision, and an empty user or role name.
  */
 export function validateRequest(
   request: ClientRequest,
@@ -541,8 +542,8 @@ function checkDuplicateKeys(txn: TxnRequest): ErrorResponse | null {
 }
 
 /**
- * Returns the keys that `ops` may write, or null if two operations write the same key. The recursion is safe,
- * because `checkTxn` has already bounded the depth.
+ * Returns the keys that `ops` may write, or null if a key may be put twice, or both put and deleted. The
+ * recursion is safe, because `checkTxn` has already bounded the depth.
  */
 function footprintOf(ops: readonly RequestOp[]): Footprint | null {
   let all: Footprint = { puts: new SortedMap(), deletes: new KeySet() };
@@ -567,7 +568,10 @@ function footprintOf(ops: readonly RequestOp[]): Footprint | null {
   return all;
 }
 
-/** Merges the smaller footprint into the larger, so that each key is moved only O(log n) times. */
+/**
+ * Merges the smaller footprint into the larger one, which is modified and returned. This way each key is
+ * moved only O(log n) times.
+ */
 function mergeFootprints(a: Footprint, b: Footprint): Footprint {
   const [small, large] = sizeOf(a) < sizeOf(b) ? [a, b] : [b, a];
   forEachKey(small.puts, (key) => {

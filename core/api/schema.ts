@@ -21,9 +21,9 @@ export type ValueType =
   /** Decoded as a bigint, for ids that use all 64 bits. */
   | { readonly kind: 'int64Id' }
   | { readonly kind: 'uint64Id' }
-  /** Base64 in JSON. */
+  /** A byte string, encoded as base64 in JSON. */
   | { readonly kind: 'bytes' }
-  /** Text in JSON. */
+  /** A UTF-8 byte string, encoded as text in JSON. */
   | { readonly kind: 'string' }
   | ({ readonly kind: 'enum' } & EnumSchema<string>)
   | { readonly kind: 'message'; readonly schema: () => AnySchema };

@@ -162,9 +162,12 @@ interface PartialMessage {
   readonly codec: WireCodec<unknown>;
   readonly reader: ProtobufReader;
   readonly fields: Record<string, unknown>;
-  /** The oneof member seen last. */
+  /** The name of the oneof member that was decoded last, so that a later member can clear it. */
   chosen: string | null;
-  /** The parent message. `place` is the parent's field that holds this one. */
+  /**
+   * The message that contains this one, or null at the top level. `place` is the field of `above` that holds
+   * this message.
+   */
   readonly above: PartialMessage | null;
   readonly place: FieldCodec | null;
 }
@@ -238,8 +241,8 @@ export class WireCodec<T> {
   }
 
   /**
-   * Reads scalar fields up to the next message field and returns its codec. Returns null at the end of the
-   * input.
+   * Reads scalar fields into `draft` until it reaches a field that holds a nested message, and returns that
+   * field's codec. Returns null at the end of the input.
    */
   private readUpToMessage(draft: PartialMessage): FieldCodec | null {
     const { reader, fields } = draft;

@@ -31,7 +31,7 @@ export function decodeBase64Url(text: ByteString): ByteString | null {
   return decode(text, urlSafe);
 }
 
-/** RFC 4648 section 4, with padding. */
+/** Encodes base64 (RFC 4648 section 4) with padding. */
 export function encodeBase64(bytes: ByteString): ByteString {
   const text = encode(bytes, standard);
   return text.padEnd(Math.ceil(text.length / 4) * 4, '=') as ByteString;

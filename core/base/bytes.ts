@@ -166,8 +166,8 @@ export function writeByteString(text: ByteString, into: Uint8Array, at: number):
 }
 
 /**
- * The fewest bytes that are copied with `Uint8Array.set`. For fewer, a loop is as fast, because `set` needs a
- * subarray.
+ * `copyBytes` uses `Uint8Array.set` for at least this many bytes. For fewer, a loop is as fast, because `set`
+ * needs a subarray.
  */
 const copiedBySetMin = 64;
 
@@ -178,7 +178,7 @@ export function copyBytes(bytes: Uint8Array, start: number, end: number, into: U
   else for (let i = start; i < end; i++) into[at + i - start] = bytes[i] as number;
 }
 
-/** Whether `a` is the first `length` bytes of `b`. */
+/** Whether `a` equals the first `length` bytes of `b` (by default, all of `b`). */
 export function equalBytes(a: Uint8Array, b: Uint8Array, length = b.length): boolean {
   if (a.length !== length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;

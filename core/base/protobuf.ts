@@ -11,7 +11,8 @@ export class ProtobufError extends Error {
 }
 
 /**
- * V8 stores typed arrays up to this size on its own heap. Larger ones need a call to the system allocator.
+ * The initial size of a writer's buffer. V8 allocates typed arrays up to this size cheaply on its own heap,
+ * whereas larger ones need the system allocator.
  */
 const initialCapacity = 64;
 

@@ -56,7 +56,10 @@ export interface EtcdClient {
    */
   readonly bugs: BugSwitches;
 
-  /** Sends any API request. A write that may have been applied is never retried. */
+  /**
+   * Sends any API request. A write that may have been applied is never retried, except for lease renewals and
+   * logins, which are safe to repeat.
+   */
   call(request: ClientRequest, options?: CallOptions): Task<Outcome>;
 
   /** Reads one key, or a range if `range_end` is set. */
@@ -70,8 +73,8 @@ export interface EtcdClient {
   /** Runs an atomic compare-then-act transaction. */
   txn(request: TxnRequest, options?: CallOptions): Task<Outcome<TxnResponse>>;
   /**
-   * Discards the history before `revision`. With `physical`, the response waits until it is removed from
-   * disk.
+   * Discards the history before `revision`. With `physical`, the member responds only after it has deleted
+   * that history from its database.
    */
   compact(revision: number, physical?: boolean): Task<Outcome<CompactionResponse>>;
 
@@ -85,7 +88,7 @@ export interface EtcdClient {
   leaseGrant(ttlSeconds: number, id?: LeaseId): Task<Outcome<LeaseGrantResponse>>;
   /** Ends a lease and deletes its keys. */
   leaseRevoke(id: LeaseId): Task<Outcome<LeaseRevokeResponse>>;
-  /** Renews the lease once. */
+  /** Renews a lease once. Use `keepAlive` to renew it continuously. */
   leaseKeepAlive(id: LeaseId): Task<Outcome<LeaseKeepAliveResponse>>;
   /** Reads a lease's remaining TTL. With `withKeys`, the response also lists the lease's keys. */
   leaseTimeToLive(id: LeaseId, withKeys?: boolean): Task<Outcome<LeaseTimeToLiveResponse>>;
@@ -161,8 +164,8 @@ export interface WatchHandle {
   /** Returns the next update, or null on timeout. Updates are buffered until they are read. */
   next(timeoutMs: number): Task<WatchUpdate | null>;
   /**
-   * Requests a `progress` update. It arrives after all events up to now, but the member may ignore the
-   * request.
+   * Requests a `progress` update, which confirms that all events up to its revision were delivered. The
+   * member may ignore the request.
    */
   progress(): Task;
   /** Ends the watch. */
@@ -183,8 +186,8 @@ export type WatchUpdate =
    */
   | { readonly kind: 'created'; readonly revision: number }
   /**
-   * The next events were discarded by a compaction. A new watch can start at `compactRevision`, but it misses
-   * the discarded events.
+   * The watch has ended, because a compaction discarded events that it had not delivered yet. A new watch can
+   * start at `compactRevision`, but it misses the discarded events.
    */
   | { readonly kind: 'compacted'; readonly compactRevision: number }
   | { readonly kind: 'canceled'; readonly reason: string };
@@ -207,6 +210,7 @@ export interface LeaseKeeper {
 export type KeeperState =
   /**
    * The lease is being renewed. It cannot expire before `untilNs` on the client's clock, barring clock drift.
+   * Until the first renewal succeeds, `untilNs` is the time at which renewing began.
    */
   | { readonly kind: 'kept'; readonly untilNs: number }
   /**
@@ -242,7 +246,7 @@ export type ClientEffect =
   | { readonly kind: 'keep'; readonly lease: LeaseId; readonly ttlSeconds: number }
   /** Result: KeeperState, immediately. */
   | { readonly kind: 'keeperState'; readonly keeper: KeeperId }
-  /** Result: KeeperState once the lease is lost, or null on timeout. */
+  /** Result: KeeperState once the lease is lost or its renewal is stopped, or null on timeout. */
   | { readonly kind: 'keeperLost'; readonly keeper: KeeperId; readonly timeoutNs: number }
   /** Result: undefined, immediately. */
   | { readonly kind: 'keeperStop'; readonly keeper: KeeperId };

@@ -62,7 +62,7 @@ export class Calls {
   private readonly parts: CallsParts;
   private readonly calls = new Map<CallId, Call>();
   private readonly byAttempt = new Map<RequestId, Call>();
-  /** Calls that are waiting for a new token, and the Authenticate call that fetches it. */
+  /** Calls that wait for a new auth token. `renewal` is the Authenticate call that fetches it. */
   private awaitingToken: Call[] = [];
   private renewal: CallId | null = null;
   private nextCall = 1;
@@ -113,7 +113,7 @@ export class Calls {
     ports.send(endpoint, attempt, call.request, token, call.id);
   }
 
-  // --- responses and timeouts
+  // --- Handling responses and timeouts
 
   onResponse(attempt: RequestId, response: ClientResponse): void {
     const call = this.take(attempt);
@@ -157,7 +157,10 @@ export class Calls {
     if (fixed === null && endpoint !== null) this.parts.balancer.failOver(endpoint);
   }
 
-  /** Retries on the next endpoint. Backs off after each quorum of failed attempts, as clientv3 does. */
+  /**
+   * Retries on the next endpoint. As in clientv3, it pauses first after every `quorum` failed attempts (every
+   * second attempt with three endpoints).
+   */
   private sendElsewhere(call: Call): void {
     const { balancer, timers, ports } = this.parts;
     if (call.attempts % balancer.quorum !== 0) {
@@ -214,7 +217,10 @@ export class Calls {
     this.renewToken();
   }
 
-  /** Authenticates again. Other calls wait for the new token before they are sent. */
+  /**
+   * Gets a new auth token with the stored credentials. Other calls wait for it before they are sent. Does
+   * nothing if there are no credentials or a renewal is already running.
+   */
   renewToken(): void {
     if (this.renewal !== null) return;
     const request = this.parts.signIn.request();
@@ -247,7 +253,10 @@ export class Calls {
   }
 }
 
-/** Whether the request cannot change any state, so that a missing response is a definite failure. */
+/**
+ * Whether the request is known to change no state. Such a call ends as `fail`, never `unknown`, if it gets no
+ * response.
+ */
 export function isReadOnly(request: ClientRequest): boolean {
   switch (request.kind) {
     case 'range':
@@ -270,8 +279,8 @@ export function isReadOnly(request: ClientRequest): boolean {
 }
 
 /**
- * Whether the request is safe to send twice. Authenticate is, because the token in a lost response is simply
- * never used.
+ * Whether the request is safe to send twice: a read, a lease renewal or a login. A repeated login only leaves
+ * an unused token behind.
  */
 function isRepeatable(request: ClientRequest): boolean {
   return isReadOnly(request) || request.kind === 'lease_keep_alive' || request.kind === 'authenticate';
@@ -288,12 +297,13 @@ const tokenErrors = new Set(
 );
 
 /**
- * The retry policy of etcd's client (clientv3: retry.go, retry_interceptor.go). Only UNAVAILABLE causes a
- * failover. Idempotent requests always fail over; other requests only if they were definitely not applied.
- * Like etcd, detcd does not deduplicate, so the caller must handle an unknown outcome.
+ * Decides whether to retry after an error response, following etcd's client (clientv3: retry.go,
+ * retry_interceptor.go). A rejected auth token causes a new login. Only UNAVAILABLE causes a failover: always
+ * for an idempotent request, and for other requests only if they were definitely not applied. Like etcd,
+ * detcd does not deduplicate, so the caller must handle an unknown outcome.
  *
- * clientv3 retries a write only if it had no connection. This client also retries on `no leader`, which a
- * member returns only for requests that are in no log.
+ * clientv3 retries a write only if it had no connection. This client also retries on errors such as `no
+ * leader`, which a member returns only for requests that are in no log.
  */
 export function reactionTo(request: ClientRequest, error: ErrorResponse): RetryAction {
   if (tokenErrors.has(error.message)) return 'signIn';
@@ -395,11 +405,14 @@ export class SignIn {
   }
 }
 
-// --- ports and observer
+// --- The client's I/O, observer and timers
 
 /** Identifies a call within one client. A call includes all attempts for one request. */
 export type CallId = number;
-/** Identifies a suspended script's pending effect. */
+/**
+ * Identifies an effect that a script is waiting for. The client passes this id to `ClientPorts.resume` with
+ * the result.
+ */
 export type WaitId = number;
 
 /**

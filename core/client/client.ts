@@ -84,7 +84,7 @@ export class Client {
     return this.balancer.current;
   }
 
-  // --- effects
+  // --- Starting the effects that scripts yield
 
   begin(effect: ClientEffect): EffectStart {
     switch (effect.kind) {
@@ -157,12 +157,12 @@ export class Client {
     return this.keepers.state(keeper);
   }
 
-  /** Stops all renewals. Leases that are not revoked expire after their TTL. */
+  /** Stops all background lease renewals. Leases that are not revoked expire after their TTL. */
   stopKeepers(): void {
     this.keepers.stopAll();
   }
 
-  // --- inputs
+  // --- Inputs: responses and timers
 
   onResponse(attempt: RequestId, response: ClientResponse): void {
     this.calls.onResponse(attempt, response);

@@ -25,7 +25,7 @@ interface Keeper {
   readonly lease: LeaseId;
   ttlNs: number;
   state: KeeperState;
-  /** When the current renewal was requested. */
+  /** When the client began the latest renewal request. The lease's TTL is counted from this time. */
   requestedNs: number;
   /** Timer that marks the lease as lost unless a renewal succeeds first. */
   deadline: Token;
@@ -54,7 +54,7 @@ export class Keepers {
       id,
       lease,
       ttlNs,
-      // No renewal has confirmed the lease yet.
+      // No renewal has confirmed the lease yet, so it is known to be alive only until now.
       state: { kind: 'kept', untilNs: nowNs },
       requestedNs: nowNs,
       deadline: this.timers.arm(ttlNs, { kind: 'keeperDeadline', keeper: id }),
@@ -79,9 +79,8 @@ export class Keepers {
   }
 
   /**
-   * Waits for the renewal of a lease to end. If the lease is already lost or its renewal was stopped, returns
-   * that state. Otherwise returns null, and later resumes `wait` with the final state, or with null on
-   * timeout.
+   * Implements `LeaseKeeper.lost`. If the lease is already lost or its renewal was stopped, returns that
+   * state. Otherwise returns null, and later resumes `wait` with the final state, or with null on timeout.
    */
   lost(id: KeeperId, timeoutNs: number, wait: WaitId): KeeperState | null {
     const keeper = this.keepers.get(id);
@@ -108,7 +107,7 @@ export class Keepers {
     for (const id of this.keepers.keys()) this.stop(id);
   }
 
-  // --- renewals
+  // --- Sending renewal requests and handling their outcomes
 
   onRenew(id: KeeperId): void {
     const keeper = this.keepers.get(id);

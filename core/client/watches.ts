@@ -9,8 +9,8 @@
  *     m1  a fragment of revision 10          resume at 10    (the connection breaks; the fragment is dropped)
  *     m2  create, start_revision 10          all of revision 10, delivered once
  *
- * Without the progress notification, the watch would resume at 7. If 7 were compacted, the script would get
- * `compacted` and might miss events.
+ * Without the progress notification, the watch would resume at 7. If 7 were compacted, the watch would end
+ * with `compacted` although it had missed no event.
  */
 import { errors } from '../api/errors.ts';
 import type { WatchResponse } from '../api/watch.ts';
@@ -124,7 +124,7 @@ export class Watches {
     this.stream = null;
   }
 
-  // --- the stream
+  // --- Opening and reopening the watch stream
 
   private open(): void {
     const { ports, balancer, signIn, window } = this.parts;
@@ -163,8 +163,8 @@ export class Watches {
   }
 
   /**
-   * Called when a renewal of the auth token ends. If a watch was denied permission, reopens the stream,
-   * because a stream keeps using the token that it was opened with.
+   * Called when a renewal of the auth token ends. If a watch is waiting to be retried with the new token,
+   * reopens the stream, because a stream keeps the token that it was opened with.
    */
   onRenewed(): void {
     if (this.stream === null || !this.live().some(({ renewedToken }) => renewedToken)) return;
@@ -173,7 +173,7 @@ export class Watches {
     this.open();
   }
 
-  // --- responses
+  // --- Handling watch responses
 
   onResponse(id: StreamId, response: WatchResponse): void {
     const { stream } = this;
@@ -258,8 +258,8 @@ class Watch {
   /** The script that is waiting for the next update, and its timeout. */
   waiting: { readonly wait: WaitId; readonly timer: Token } | null = null;
   /**
-   * All events below this revision were received. 0 if the watch has no start revision and is not established
-   * yet.
+   * The revision at which to resume: all earlier events were received. It is 0 while the start is unknown,
+   * that is, until a member confirms a watch that has no start revision.
    */
   private nextRevision: number;
   private readonly updates: WatchUpdate[] = [];
@@ -340,7 +340,7 @@ class Watch {
   }
 
   private onProgress(revision: number): void {
-    // A progress notification must not move back a watch that starts at a future revision.
+    // Take the maximum, because a watch that starts at a future revision must not resume earlier than that.
     this.nextRevision = Math.max(this.nextRevision, revision + 1);
     if (this.options.progress_notify !== true && !this.wantsProgress) return;
     this.wantsProgress = false;

@@ -32,13 +32,16 @@ export interface Config {
    * `advance`. Default false.
    */
   readonly asyncStorageWrites?: boolean;
-  /** Bytes of entries in one append; 0 sends one entry at a time. Default 1 MiB. */
+  /**
+   * Maximum bytes of entries in one append. An append can always carry one entry, so 0 sends one entry at a
+   * time. Default 1 MiB.
+   */
   readonly messageBytesMax?: number;
   /** Maximum bytes of committed entries being applied at a time. Default: messageBytesMax. */
   readonly committedBytesPerReadyMax?: number;
   /**
-   * The leader drops new proposals while its appended but unapplied entries exceed this many payload bytes.
-   * Default: no limit.
+   * The leader drops a proposal if its appended but unapplied entries would then exceed this many payload
+   * bytes. A proposal is always accepted if there are no such entries. Default: no limit.
    */
   readonly uncommittedBytesMax?: number;
   /** Maximum unacknowledged appends per follower. Default 512. */

@@ -57,10 +57,11 @@ import {
 } from './raft.ts';
 import { appendAsLeader, broadcastAppend, sendAppend, sendTimeoutNow } from './replication.ts';
 
-// --- the candidate
+// --- Campaigning as a candidate
 
 /**
- * Vote request context that marks a leadership transfer. Voters then disregard the current leader's lease.
+ * The context that marks a vote request as part of a leadership transfer. Voters consider such a request even
+ * if they have recently heard from the leader.
  */
 const campaignTransfer = fromText('CampaignTransfer');
 
@@ -126,11 +127,12 @@ function campaign(raft: Raft, kind: CampaignKind): void {
   }
 }
 
-// --- the voter
+// --- Responding to vote requests
 
 /**
- * Returns true if the vote request must be ignored because this node has a live leader. This stops a removed
- * or rejoining node from deposing the leader (Raft thesis, 4.2.3).
+ * Returns true if the vote request must be ignored because this node has heard from a leader within the
+ * election timeout. This stops a removed or rejoining node from deposing the leader (Raft thesis, 4.2.3). It
+ * applies only with `checkQuorum`, and never to a leadership transfer.
  */
 export function isProtectedByLease(raft: Raft, message: VoteMessage): boolean {
   const { settings } = raft;
@@ -158,7 +160,8 @@ export function handleVoteRequest(raft: Raft, message: VoteMessage): void {
     return;
   }
   logVoteDecision(raft, message, 'cast');
-  // Respond with the request's term: the pre-candidate would ignore a response with this node's older term.
+  // Respond with the request's term. For a pre-vote, this node's own term may be lower, and the sender would
+  // ignore a response with a stale term.
   sendAfterAppend(raft, makeVoteResp(voteResponseType(message), from, raft.id, term, false));
   if (isPreVote) return;
   raft.electionElapsed = 0;
@@ -175,7 +178,7 @@ function voteResponseType(message: VoteMessage): VoteRespMessage['type'] {
   return message.type === MessageType.vote ? MessageType.voteResp : MessageType.preVoteResp;
 }
 
-// --- the result
+// --- Counting votes
 
 /**
  * Counts a vote response. Ignores late pre-vote responses once the real election has started, and vice versa.
@@ -211,7 +214,7 @@ function lead(raft: Raft): void {
   broadcastAppend(raft);
 }
 
-// --- stepping down
+// --- Giving up leadership: check-quorum and leadership transfer
 
 /**
  * Steps down unless a quorum was active since the last check. A leader in a minority partition cannot make
@@ -237,8 +240,8 @@ function isQuorumActive({ config, progress }: Raft): boolean {
 
 /**
  * Starts a leadership transfer (Raft thesis, 3.10): brings the target up to date, then tells it to campaign.
- * The leader drops proposals meanwhile. A new transfer replaces a pending one. A transfer is aborted after an
- * election timeout.
+ * The leader drops proposals meanwhile. A transfer to a different target replaces a pending one. A transfer
+ * is aborted after an election timeout.
  */
 export function handleTransfer(raft: Raft, leader: Leader, target: Progress): void {
   const term = `[term ${raft.term}]`;

@@ -34,7 +34,7 @@ export function makeEntry(
 /**
  * Memoizes a pure function of a log entry. The members of a simulated cluster write and apply the same
  * entries at about the same time, so they can share the work. An entry with different bytes, caused by
- * corruption or a bug, misses the cache. Callers must not mutate the results.
+ * corruption or a bug, misses the cache. Large entries are never cached. Callers must not mutate the results.
  */
 export class SharedByEntry<Value> {
   private readonly derive: (entry: Entry) => Value;
@@ -131,7 +131,7 @@ export function isEmptySnapshot(snapshot: Snapshot): boolean {
 /**
  * The data of the empty entry that the leader appends in place of a rejected conf change. etcd serializes
  * such an entry's type although it is the default, so the entry is two bytes larger than other empty entries.
- * `isTypeWritten` recognizes this empty array by its one-byte backing buffer.
+ * To count those bytes, `isTypeWritten` recognizes this empty array by its one-byte backing buffer.
  */
 export const voidedData = new Uint8Array(new ArrayBuffer(1), 0, 0);
 
@@ -213,7 +213,7 @@ export function quoteBytes(bytes: Uint8Array): string {
   return `${out}"`;
 }
 
-/** Length of the UTF-8 character at a position, 0 if there is none. */
+/** Length in bytes of the UTF-8 character at `at`, or 0 if the bytes there are not valid UTF-8. */
 function characterSize(bytes: Uint8Array, at: number): number {
   const first = bytes[at] as number;
   if (first < 0x80) return 1;

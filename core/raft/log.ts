@@ -107,7 +107,7 @@ function makeUnstable(offset: number): Unstable {
   };
 }
 
-// --- reading
+// --- Reading indexes, terms and entries
 
 export function firstIndex(log: RaftLog): number {
   const snapshot = log.unstable.snapshot;
@@ -123,8 +123,8 @@ export function lastIndex(log: RaftLog): number {
 export function termAt(log: RaftLog, index: number): number | RaftError {
   const unstable = unstableTerm(log.unstable, index);
   if (unstable >= 0) return unstable;
-  // The term just before the first entry is known although the entry is compacted: appends are matched
-  // against it.
+  // Allow `firstIndex - 1`. That entry is compacted, but its term is kept so that an append that follows it
+  // can be matched.
   if (index + 1 < firstIndex(log)) return compactedError;
   if (index > lastIndex(log)) return unavailableError;
   return log.storage.term(index);
@@ -153,9 +153,9 @@ export function isUpToDate(log: RaftLog, term: number, index: number): boolean {
 }
 
 /**
- * Returns the largest index <= `index` whose term is <= `term`. This log cannot match the other node's log
- * above that index. If the search reaches a compacted index, that index is returned with term 0, because it
- * might match.
+ * Finds where this log may match another node's log, given that the other log has `term` at `index`. Returns
+ * the largest index <= `index` whose term here is <= `term`, with that term. The logs cannot match above it.
+ * If the scan reaches a compacted index, returns that index with term 0, because it might match.
  */
 export function findConflictByTerm(
   log: RaftLog,
@@ -233,7 +233,7 @@ function unstableTerm(unstable: Unstable, index: number): number {
   return unstable.entries[index - unstable.offset]?.term ?? -1;
 }
 
-// --- appending
+// --- Appending entries
 
 /**
  * Appends entries, replacing any existing entries from the first new index onward. Committed entries must not
@@ -273,8 +273,8 @@ export function maybeAppend(
 }
 
 /**
- * Returns the position of the first conflicting or new entry. Matching entries must be kept, as they may be
- * committed.
+ * Returns the position in `entries` of the first entry that is new or conflicts with this log, or
+ * `entries.length` if there is none. Entries that already match must be kept, as they may be committed.
  */
 function firstDifference(log: RaftLog, entries: readonly Entry[]): number {
   for (let i = 0; i < entries.length; i++) {
@@ -341,7 +341,7 @@ function describeLog(log: RaftLog): string {
   return `${indexes}, ${offsets}, len(unstable.Entries)=${unstable.entries.length}`;
 }
 
-// --- persisting
+// --- Tracking which entries are on disk
 
 export function hasEntriesToWrite(unstable: Unstable): boolean {
   return unstable.offsetInProgress - unstable.offset < unstable.entries.length;
@@ -397,7 +397,7 @@ export function markSnapshotStable(unstable: Unstable, index: number): void {
   unstable.snapshotInProgress = false;
 }
 
-// --- applying
+// --- Committing and applying entries
 
 /** Advances the commit index. Never decreases it. */
 export function commitTo(log: RaftLog, index: number): void {
@@ -442,8 +442,8 @@ export function acceptApplying(log: RaftLog, index: number, bytes: number, allow
   if (index > log.committed) fail(`applying(${index}) is out of range [committed(${log.committed})]`);
   log.applying = index;
   log.applyingBytes += bytes;
-  // Also pause if some committed entries were held back, because that means that the next one did not fit
-  // within the byte limit.
+  // Also pause if some committed entries were not passed on, because the next of them did not fit within the
+  // byte limit.
   log.applyingPaused = log.applyingBytes >= log.applyingBytesMax || index < appliableUpTo(log, allowUnstable);
 }
 

@@ -119,8 +119,9 @@ export function makeConfChange(
   context: Uint8Array = emptyBytes,
   id = 0,
 ): ConfChange {
-  // `id` can be a double, so it comes last. V8 shares hidden classes between objects with the same leading
-  // fields, and putting it first would turn node ids elsewhere into doubles.
+  // Keep `id` last, for speed. It can be too large for a V8 small integer. If it came first, this object
+  // would share a hidden class with others that start with `id`, and V8 would store their node ids as
+  // doubles.
   return { type, nodeId, context, id };
 }
 
@@ -261,7 +262,7 @@ function findViolation(draft: Draft): string | null {
   return draft.autoLeave ? 'AutoLeave must be false when not joint' : null;
 }
 
-// --- the draft
+// --- Editing a mutable copy of the membership
 
 /** Initial values for a new member's `Progress`. */
 export interface ProgressLimits {
@@ -315,7 +316,10 @@ function finish(draft: Draft): Membership {
   return { config: isEmpty ? emptyConfiguration : config, progress };
 }
 
-/** Applies the changes in order to the incoming set. Node id 0 marks a canceled change and is skipped. */
+/**
+ * Applies the changes to the draft in order, leaving the outgoing voters unchanged. Node id 0 marks a
+ * canceled change and is skipped.
+ */
 function applyChanges(draft: Draft, changes: readonly ConfChangeSingle[]): void {
   for (const { type, nodeId } of changes) {
     if (nodeId === 0) continue;

@@ -106,8 +106,8 @@ export interface VoteMessage extends Addressed {
   readonly logTerm: number;
   readonly index: number;
   /**
-   * `campaignTransfer` during a leadership transfer, otherwise empty. It tells voters to consider the request
-   * even though they have a live leader.
+   * The string `CampaignTransfer` during a leadership transfer, otherwise empty. It tells voters to consider
+   * the request even if they have recently heard from a leader.
    */
   readonly context: ByteString;
 }
@@ -125,7 +125,10 @@ export interface SnapMessage extends Addressed {
 export interface HeartbeatMessage extends Addressed {
   readonly type: typeof MessageType.heartbeat;
   readonly commit: number;
-  /** Identifies the newest pending read. Empty if there is none. */
+  /**
+   * Identifies the leader's newest pending ReadIndex request, or is empty if there is none. The follower
+   * echoes it, which confirms the leadership for that read.
+   */
   readonly context: ByteString;
 }
 

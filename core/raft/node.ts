@@ -135,8 +135,8 @@ export class RawNode {
   }
 
   /**
-   * Proposes an entry. A follower forwards it to the leader. A null result does not guarantee that it will
-   * commit.
+   * Proposes an entry. A follower forwards it to the leader. Returns an error if the proposal was dropped,
+   * otherwise null. Null does not guarantee that the entry will commit.
    */
   propose(data: Uint8Array): RaftError | null {
     return step(this.raft, makeProp(noNode, this.raft.id, [makeEntry(0, 0, EntryType.normal, data)]));
@@ -217,7 +217,10 @@ export class RawNode {
     step(this.raft, makeSnapStatus(id, outcome === 'failure'));
   }
 
-  /** Starts a new cluster on an empty storage; see `bootstrap`. */
+  /**
+   * Starts a new cluster on an empty storage, with `peers` as its voters. Every initial member must call this
+   * with the same list.
+   */
   bootstrap(peers: readonly Peer[]): void {
     // Reset the last reported hard state, so that the first Ready includes it.
     this.tracker.hardState = emptyHardState;

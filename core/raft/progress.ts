@@ -1,9 +1,9 @@
 /**
  * The leader's replication progress and flow control for each member.
  *
- * The member's log is known to match the leader's up to `match`. It never decreases within a term, and
- * commits are based on it alone. `next` is an optimistic guess at the next index to send, and next > match
- * always holds. A wrong guess costs a round trip (see `handleRejection` in replication.ts).
+ * The member's log is known to match the leader's up to `match`. `match` never decreases within a term, and
+ * it alone determines what is committed. `next` is an optimistic guess at the next index to send, and next >
+ * match always holds. A wrong guess costs a round trip (see `handleRejection` in replication.ts).
  *
  *     probe       The match point is unknown. The leader sends one append and waits for the response.
  *     replicate   The logs match at `match`. The leader pipelines a window of appends.
@@ -64,7 +64,7 @@ export function makeProgress(
   };
 }
 
-/** Resets the progress for a new leader's term. */
+/** Resets a member's progress when this node becomes leader. */
 export function resetProgress(progress: Progress, match: number, next: number): void {
   enterState(progress, 'probe');
   progress.match = match;
@@ -109,7 +109,7 @@ function capSentCommit(progress: Progress): void {
   progress.sentCommit = Math.min(progress.sentCommit, progress.next - 1);
 }
 
-// --- sends and responses
+// --- Updating progress on sent appends and their responses
 
 export function isPaused(progress: Progress): boolean {
   return progress.state === 'snapshot' || progress.flowPaused;

@@ -33,7 +33,8 @@ interface MatchIndexes {
   get(id: NodeId): { readonly match: number } | undefined;
 }
 
-// Scratch space, reused to avoid an allocation per call.
+// The match indexes being sorted by `majorityCommittedIndex`. The array is reused to avoid an allocation per
+// call.
 const sorted: number[] = [];
 
 /**

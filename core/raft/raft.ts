@@ -44,10 +44,16 @@ export interface Raft {
   config: Configuration;
   progress: ProgressMap;
   isLearner: boolean;
-  /** Ticks since the last message from the leader. On the leader, ticks since the last quorum check. */
+  /**
+   * Ticks since the election timer was reset, for example by a message from the leader, a granted vote or a
+   * new term. The leader uses it to time quorum checks and leadership transfers.
+   */
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** The election timeout in ticks. It is drawn at random again on each change of role or term. */
+  /**
+   * The election timeout in ticks. It is drawn at random again whenever the node becomes a follower,
+   * candidate or leader, but not for a pre-vote.
+   */
   randomizedElectionTimeout: number;
   /** Messages that can be sent immediately. */
   messages: Message[];
@@ -92,11 +98,14 @@ export interface Leader {
    * applied.
    */
   pendingConfIndex: number;
-  /** Payload bytes in the log that are not applied. */
+  /**
+   * Payload bytes of the entries that this leader has appended and not applied yet, despite the name. It is
+   * checked against `uncommittedBytesMax`.
+   */
   uncommittedBytes: number;
   /**
-   * The sequence number of this term's latest ReadIndex request. Heartbeats carry it as their context,
-   * instead of the context that the request came with.
+   * The sequence number of this term's latest ReadIndex request. Heartbeats carry this number to identify the
+   * read that they confirm.
    */
   readSequence: number;
   /** Reads that wait for a majority's heartbeats, oldest first. */
@@ -291,8 +300,8 @@ export function becomeLeader(raft: Raft): Leader {
 /** Queues a message that does not depend on this node's disk and can be sent immediately. */
 export function send(raft: Raft, message: Message): void {
   assert(message.to !== raft.id, 'a self-addressed message must use sendAfterAppend');
-  // Most steps send one message. An array literal allocates one slot, whereas a push to an empty array
-  // allocates 17.
+  // Most calls of `step` send one message. In V8, an array literal allocates one slot, whereas a push to an
+  // empty array allocates 17.
   if (raft.messages.length === 0) raft.messages = [message];
   else raft.messages.push(message);
 }

@@ -244,7 +244,7 @@ function accept(raft: Raft, tracker: ReadyTracker, ready: Ready): void {
   acceptApplying(raft.raftLog, upTo, entriesBytes(ready.committedEntries), mayApplyUnstable(raft));
 }
 
-// --- synchronous storage: `advance` steps the acknowledgements
+// --- Synchronous storage: self-addressed acknowledgements wait for `advance`
 
 /**
  * Splits `messagesAfterAppend`: returns the messages to peers, and queues self-addressed ones for `advance`.
@@ -286,8 +286,8 @@ function appendWork(
 ): Message | null {
   if (entries.length === 0 && hardState === null && snapshot === null && afterAppend.length === 0)
     return null;
-  // The storage acknowledgement goes last, so that the self-addressed MsgAppResp is stepped while its entries
-  // are still in the unstable log.
+  // The disk's acknowledgement goes last in `responses`, so that the node handles its self-addressed
+  // MsgAppResp while the entries are still in the unstable log.
   const stored = storedResponse(raft, snapshot);
   // Copy the array, because the node may keep appending to the original.
   const responses = stored === null ? [...afterAppend] : [...afterAppend, stored];
@@ -299,15 +299,16 @@ function applyWork(raft: Raft, entries: readonly Entry[]): Message {
 }
 
 /**
- * Builds the disk's acknowledgement that the log is stable up to its current end. It carries the term in
- * which the write began and is ignored in later terms, to avoid an ABA problem:
+ * Builds the disk's acknowledgement that the log is stable up to its current end, or returns null if there is
+ * nothing to acknowledge. It carries the term in which the write began and is ignored in later terms, to
+ * avoid an ABA problem:
  *
  *     term 2    entry (index 5, term 1) is written      write A
  *     term 3    the new leader replaces the entry       write B
  *     term 4    the next leader restores the original   write C
  *
- * When A is acknowledged now, entry 5 in memory equals what A wrote, but B may have overwritten it on disk.
- * Only the acknowledgement of C proves that it is stable.
+ * If write A is acknowledged in term 4, entry 5 in memory equals what A wrote, but B may have overwritten it
+ * on disk. Only the acknowledgement of C proves that it is stable.
  */
 function storedResponse(raft: Raft, snapshot: Snapshot | null): Message | null {
   const { raftLog } = raft;
@@ -348,8 +349,8 @@ function snapshotApplied(raft: Raft, snapshot: Snapshot): void {
 // --- state machine acknowledgements
 
 /**
- * Records that entries were applied. On the leader, they stop counting toward `uncommittedBytesMax`, and it
- * may now propose leaving a joint configuration.
+ * Records that entries were applied. On the leader, they stop counting toward `uncommittedBytesMax`. The
+ * leader may also propose leaving a joint configuration now.
  */
 export function handleApplied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries.at(-1);
@@ -391,9 +392,9 @@ export function applyConfChange(raft: Raft, change: ConfChange | ConfChangeV2): 
 function changeMembership(raft: Raft, change: ConfChangeV2): ChangeResult {
   const current = membershipOf(raft);
   const limits = progressLimits(raft);
-  // An empty change with a non-default transition enters a joint configuration (etcd:
-  // ConfChangeV2.LeaveJoint). This differs from proposal validation, which treats every empty change as
-  // leaving one.
+  // As in etcd (ConfChangeV2.LeaveJoint), an empty change leaves a joint configuration only if it has the
+  // default transition. With another transition it enters one, although `admitConfChanges` treats every empty
+  // change as leaving.
   if (leavesJoint(change) && change.transition === ConfChangeTransition.auto) {
     return leaveJoint(current, limits);
   }
@@ -446,8 +447,8 @@ export function handleSnapshot(raft: Raft, message: SnapMessage): void {
 }
 
 /**
- * Replaces the log and configuration with the snapshot. Returns false if the log already covers the snapshot
- * or this node is not in its configuration.
+ * Replaces the log and configuration with the snapshot. Returns false instead if the log already covers the
+ * snapshot, or if this node is not a follower or not in the snapshot's configuration.
  */
 function restore(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;

@@ -102,7 +102,8 @@ export function proposeAsLeader(raft: Raft, leader: Leader, proposed: readonly E
  */
 export function appendAsLeader(raft: Raft, leader: Leader, proposed: readonly Entry[]): boolean {
   const bytes = payloadBytes(proposed);
-  // Always accept the first proposal, or an oversized entry could never commit. Always accept empty entries.
+  // Apply the size limit only if other entries are pending, or an oversized entry could never commit. Empty
+  // entries are always accepted.
   if (leader.uncommittedBytes > 0 && bytes > 0) {
     if (leader.uncommittedBytes + bytes > raft.settings.uncommittedBytesMax) {
       const what = 'would exceed uncommitted entry size limit; dropping proposal';
@@ -198,7 +199,10 @@ export function broadcastAppend(raft: Raft): void {
   }
 }
 
-/** Sends the newest snapshot to a follower whose next entry is compacted. False if it can't be sent now. */
+/**
+ * Sends the newest snapshot to a follower whose next entry is compacted. Returns false if the follower has
+ * not been active recently or the snapshot is not available yet.
+ */
 function sendSnapshot(raft: Raft, progress: Progress): boolean {
   if (!progress.recentActive) {
     if (isLogged(raft, 'debug')) {
@@ -246,8 +250,8 @@ export function handleAppend(raft: Raft, message: AppMessage): void {
     const theirs = `[logterm: ${logTerm}, index: ${index}] from ${hex(from)}`;
     logLine(raft, 'debug', `${ours} rejected MsgApp ${theirs}`);
   }
-  // Hint at the last entry that could match. Later entries cannot, because their terms are higher than the
-  // leader's term at that index. See `handleRejection`.
+  // Tell the leader the last entry of this log that could match its own. Later entries up to `index` cannot
+  // match, because their terms are higher than `logTerm`. See `handleRejection`.
   const hint = findConflictByTerm(log, Math.min(index, lastIndex(log)), logTerm);
   sendAfterAppend(raft, makeAppReject(from, raft.id, raft.term, index, hint.index, hint.term));
 }
@@ -319,7 +323,7 @@ function handleAcknowledgement(raft: Raft, leader: Leader, progress: Progress, i
     // The follower may lack the latest commit index. Send it now instead of with the next heartbeat.
     sendAppend(raft, progress);
   }
-  // The acknowledgement may have made room for several messages of limited size.
+  // The acknowledgement may have made room in the inflight window, so send as many appends as now fit.
   if (isOther) while (maybeSendAppend(raft, progress, false));
   if (progress.id === leader.transferee && progress.match === lastIndex(raft.raftLog)) {
     logLine(raft, 'info', `sent MsgTimeoutNow to ${hex(progress.id)} after received MsgAppResp`);
@@ -344,7 +348,10 @@ function advanceState(raft: Raft, progress: Progress, index: number): void {
   }
 }
 
-/** Whether the follower can continue from the leader's log, regardless of which snapshot it received. */
+/**
+ * Whether a follower in state 'snapshot' can go back to receiving appends, because the leader's log still has
+ * the entry after its `match`. It does not matter which snapshot got the follower there.
+ */
 function leavesSnapshot({ raftLog, settings }: Raft, progress: Progress): boolean {
   if (settings.bugs.has('snapshot-left-by-ack-only')) return progress.match >= progress.pendingSnapshot;
   return progress.match + 1 >= firstIndex(raftLog);
@@ -390,7 +397,7 @@ export function handleSnapshotStatus(raft: Raft, progress: Progress, failed: boo
   progress.flowPaused = true;
 }
 
-// --- the commit
+// --- Advancing the commit index
 
 /**
  * Commits the highest index stored on a quorum, if that entry is from the current term. Returns true if the

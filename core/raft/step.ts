@@ -97,8 +97,9 @@ function stepRole(raft: Raft, message: Message): RaftError | null {
 }
 
 /**
- * Becomes a follower in the message's term, except for pre-votes. Returns false if the message must be
- * ignored.
+ * Handles a message with a higher term by becoming a follower in that term. Pre-vote requests and granted
+ * pre-votes leave the term unchanged. Returns false, and changes nothing, for a vote or pre-vote request that
+ * must be ignored (see `isProtectedByLease`).
  */
 function enterHigherTerm(raft: Raft, message: Message): boolean {
   switch (message.type) {
@@ -124,13 +125,13 @@ function enterHigherTerm(raft: Raft, message: Message): boolean {
 }
 
 /**
- * Handles a message with a stale term. Most are ignored, with two exceptions that prevent a node from getting
- * stuck:
+ * Handles a message with a stale term. Most are ignored, with these exceptions:
  *
- * - With check-quorum or pre-vote, the leader ignores the vote requests of a node that rejoins with a higher
- *   term. That node therefore responds to the leader's appends and heartbeats, which forces the leader to
- *   step down.
+ * - With check-quorum or pre-vote, a stale leader's append or heartbeat gets a response, whose higher term
+ *   makes that leader step down. Otherwise this node could never rejoin, because the others ignore its vote
+ *   requests while they have a leader.
  * - A stale pre-vote request is rejected explicitly. Otherwise two nodes could wait for each other forever.
+ * - A disk acknowledgement from an earlier term still marks its snapshot as stored.
  */
 function stepLowerTerm(raft: Raft, message: Message): void {
   const { type, from } = message;
@@ -354,8 +355,8 @@ function tickLeader(raft: Raft): void {
 const termStepMax = 2 ** 25;
 
 /**
- * Validates a message from the network. Returns the reason if no correct peer could have sent it, or null.
- * Entry and snapshot payloads are not inspected.
+ * Validates a message from the network. Returns null if it is plausible, or the reason why no correct peer
+ * could have sent it. Entry and snapshot payloads are not inspected.
  *
  * Raft trusts its peers and fails an assertion on an impossible message. Without this check, anyone who can
  * reach the peer port could crash the member.
@@ -365,7 +366,8 @@ export function invalidMessageReason(raft: Raft, message: Message): string | nul
   const last = lastIndex(raft.raftLog);
   if (to !== raft.id) return 'it is addressed to another member';
   const hasTerm = type !== MessageType.prop && type !== MessageType.readIndex;
-  // A request forwarded to a deposed leader can be forwarded back, with this node as the sender.
+  // A message with this node as its sender is valid only if it is a proposal or read request. A deposed
+  // leader may forward such a request back to the node that it came from.
   if (from === noNode || (from === raft.id && hasTerm)) return 'its sender is missing or is this member';
   if (hasTerm !== term > 0) return `term ${term} in a message of type ${messageTypeName(type)}`;
   if (term > raft.term + termStepMax) return `term ${term} is too far ahead`;

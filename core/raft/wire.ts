@@ -199,8 +199,8 @@ function readConfChange(reader: ProtobufReader, ids: Ids = null): ConfChange {
   let nodeId = noNode;
   let context: Uint8Array = emptyBytes;
   while (reader.next()) {
-    // The proposer's request id. A real etcd's id may exceed 2^53, but no local request waits for it, so 0 is
-    // safe.
+    // Field 1 is the proposer's request id. An id from a real etcd may exceed 2^53 and is then read as 0.
+    // That is safe, because no request on this member waits for it.
     if (reader.field === 1) id = safeOrZero(reader.uint64());
     else if (reader.field === 2) type = readEnum(reader, 4) as ConfChangeType;
     else if (reader.field === 3) nodeId = readNodeId(reader, ids);
@@ -306,7 +306,7 @@ export function confChangeOf(entry: Entry, ids: Ids = null): ConfChange | ConfCh
     : decodeConfChangeV2(entry.data, ids);
 }
 
-// --- messages
+// --- Encoding and decoding Raft messages
 
 /** Encodes the context of a ReadIndex message. As in etcd, it is stored as the data of a single entry. */
 function writeReadContext(writer: ProtobufWriter, context: ByteString): void {

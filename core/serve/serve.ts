@@ -49,7 +49,9 @@ export interface ServeOptions {
   readonly writeLog: (line: string) => void;
   /** Overrides the peer transport. Default: rafthttp on the configured peer URLs. */
   readonly peers?: PeerTransport;
-  /** Overrides the ids of a joining member. Default: fetched from the peers if needed. */
+  /**
+   * Overrides the cluster id and member id of a joining member. Default: fetched from the peers if needed.
+   */
   readonly joined?: JoinedCluster;
   /** Called if the member fails after startup. The process should then exit. */
   readonly onFailed: (reason: string) => void;

@@ -15,7 +15,10 @@ import { putAndAwaitExpiry, noFaults, putUntilOk, putAllUntilOk } from './steps.
 
 const password = bytes('secret');
 
-/** Retries the request until it succeeds. An "already exists" error counts as success. */
+/**
+ * Retries the request until it succeeds. An error that contains "already", such as "user name already
+ * exists", counts as success.
+ */
 function* callUntilOk(client: WorkloadClient, request: ClientRequest): Script {
   for (;;) {
     const done = yield* client.etcd.call(request);
@@ -70,18 +73,20 @@ function noteSuccess(client: WorkloadClient, done: Omit<Attempt, 'succeeded'>): 
   client.note('attempt', attempt);
 }
 
-/** By this time a leader is elected and the users exist. After it, only scripted events happen. */
+/** By this time a leader is elected and the users exist. The scenarios start their steps at this time. */
 const readyMs = 4000;
 
 function* untilMs(client: WorkloadClient, ms: number): Script {
   yield* client.sleep(Math.max(0, ms - Math.floor((yield* client.etcd.now()) / 1_000_000)));
 }
 
-/** Long enough for the backend to commit the last applied entry. It commits every 100 ms. */
+/**
+ * Long enough for the backend database, which commits every 100 ms, to have committed the last applied entry.
+ */
 const committedMs = 500;
 const restartedMs = readyMs + committedMs + 1500;
 
-/** Crashes and restarts a follower that the client is not connected to. */
+/** Crashes and restarts a follower other than n1. The first client is connected to n1. */
 function* restartFollower(nemesis: EtcdNemesis): Script {
   yield* nemesis.sleep(readyMs + committedMs);
   const [follower = 0] = nemesis.followers().filter((member) => member !== 1);

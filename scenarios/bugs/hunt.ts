@@ -5,7 +5,7 @@ import type { BugScript, InjectedBug } from './injected_bug.ts';
 /** The result of a hunt: a random search for one injected bug, without the bug's script. */
 export interface HuntResult {
   readonly bug: string;
-  /** Number of runs, including the one that found the bug. */
+  /** The number of runs that were tried. If the bug was found, the last of them found it. */
   readonly runs: number;
   /** The run that found the bug, or null if none did. */
   readonly found: { readonly scenario: string; readonly seed: string } | null;
@@ -20,7 +20,10 @@ export interface HuntReport {
   readonly findings: readonly HuntResult[];
 }
 
-/** Returns `last` with the results of the bugs in `findings` replaced or appended. */
+/**
+ * Returns a copy of the report `last` in which `findings` replace the results for the same bugs. Findings for
+ * other bugs are appended.
+ */
 export function mergeHuntResults(last: HuntReport, findings: readonly HuntResult[]): HuntReport {
   const updated = new Map(findings.map((finding) => [finding.bug, finding]));
   const kept = last.findings.map((finding) => updated.get(finding.bug) ?? finding);

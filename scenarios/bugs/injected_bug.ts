@@ -2,11 +2,11 @@ import type { BugId } from '../../core/bugs.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 /**
- * A real or plausible bug that can be injected, with its documentation and a script that reproduces it. The
- * flag that enables it is in core/bugs.ts.
+ * A real or plausible bug that can be injected, with its documentation and usually a script that reproduces
+ * it. The flag that enables it is in core/bugs.ts.
  *
- * docs/reference/known-bugs.md, `detcd bugs` and the viewer's gallery are built from these records and from
- * the results of the last hunt.
+ * docs/reference/known-bugs.md, `detcd bugs` and the viewer's gallery are built from these records, and from
+ * the recorded results of a random search for each bug (hunted.ts).
  */
 export interface InjectedBug {
   /** The kebab-case id that `--bug` accepts. */
@@ -31,7 +31,7 @@ export interface InjectedBug {
   readonly missed: string;
   /** The general lesson, in one sentence. */
   readonly lesson: string;
-  /** Null for a synthetic bug. */
+  /** The scenario that reproduces the bug. Null for a synthetic bug, which has no real-world source. */
   readonly script: BugScript | null;
 }
 

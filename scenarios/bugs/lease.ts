@@ -1,6 +1,6 @@
 /**
- * Injected lease bugs: a lease expires early, never expires, or deletes its keys in a different order on each
- * member.
+ * Injected lease bugs: a lease expires early, late or never, a renewal gets a wrong response, or members
+ * delete a lease's keys in different orders.
  */
 import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
@@ -110,7 +110,7 @@ const renewsBeforeApply: InjectedBug = {
       machines: {
         etcd: etcd({
           members,
-          // One entry at a time.
+          // With this limit, members send and apply one entry at a time.
           messageBytesMax: 1,
         }),
       },

@@ -1,4 +1,7 @@
-/** Injected bugs in the Raft log: an entry is wrongly treated as committed or durable. */
+/**
+ * Injected bugs in Raft's log replication. In most of them, an entry is wrongly treated as committed, durable
+ * or applied.
+ */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { InjectedBug } from './injected_bug.ts';
@@ -30,8 +33,8 @@ const commitEarlierTerm: InjectedBug = {
       machines: { etcd: etcd({ members: 5, messageBytesMax: 1 }) },
       clients: 5,
       durationMs: 14_000,
-      // Links are slow enough for a partition to start between an acknowledgement and its effect. Each append
-      // carries one entry.
+      // Links are slow enough for a partition to start between an acknowledgement and its effect. Because of
+      // `messageBytesMax: 1` above, each append carries one entry.
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
       workload: oneRegister(5, 400),
       *nemesis(nemesis) {

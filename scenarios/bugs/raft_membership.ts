@@ -1,5 +1,5 @@
 /**
- * Injected bugs in Raft terms and membership changes. They lead to two disjoint majorities, or to no
+ * Injected bugs in Raft terms and membership changes. Most lead to two disjoint majorities, or to no
  * progress.
  */
 import { etcd } from '../../sim/services/etcd/service.ts';

@@ -1,4 +1,4 @@
-/** Injected bugs that cause stale reads, in Raft's read paths and in the lock recipe built on them. */
+/** Injected bugs that cause stale reads in Raft's read paths, and one bug in the lock recipe. */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -89,7 +89,10 @@ const readBeforeCommit: InjectedBug = {
   },
 };
 
-/** No client reads in this interval of simulated time. There is one leader before it and two after it. */
+/**
+ * No client reads between these two times. Before the interval there is one leader. After it, the deposed
+ * leader and its successor both believe that they lead.
+ */
 const quietMs = [2150, 2700] as const;
 
 /** By this time the second leader is elected. */

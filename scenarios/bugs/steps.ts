@@ -72,20 +72,26 @@ export function writer(key: string, pauseMs: number): Workload {
   };
 }
 
-/** Returns a follower other than n1, which the first client is connected to. */
+/**
+ * Waits until the cluster serves clients, then returns a follower other than n1. The first client is
+ * connected to n1, so faults on the returned follower do not disturb that client.
+ */
 export function* pickFollower(nemesis: EtcdNemesis): Script<number> {
   yield* nemesis.sleep(servingMs + 500);
   return nemesis.followers().find((member) => member !== 1) ?? 0;
 }
 
-/** Waits until the member crashes at an armed failpoint, and restarts it 100 ms later. */
+/** Waits up to 3 s for the member to crash at an armed failpoint, and restarts it 100 ms later. */
 export function* restartAfterCrash(nemesis: EtcdNemesis, member: number): Script {
   yield* nemesis.until(() => !nemesis.isUp(member), 3000);
   yield* nemesis.sleep(100);
   nemesis.restart(member);
 }
 
-/** The leader scans for expired leases every 500 ms and retries a revoke every 3 s. */
+/**
+ * How long after its TTL a lease may still exist. The leader scans for expired leases only every 500 ms, and
+ * retries a revoke every 3 s.
+ */
 const graceMs = 8000;
 
 /** Puts a key attached to a new lease. Returns the lease id, or null on failure. */
@@ -102,8 +108,8 @@ export function* putWithLease(
 }
 
 /**
- * Polls a leased key. Logs `gone` if it is deleted within the TTL plus the grace period, and `immortal`
- * otherwise.
+ * Polls a leased key. Records the note `gone` if the key is deleted within the TTL plus `graceMs`, and the
+ * note `immortal` otherwise.
  */
 export function* awaitExpiry(client: WorkloadClient, key: string, ttlSeconds: number): Script {
   const endNs = (yield* client.etcd.now()) + (ttlSeconds * 1000 + graceMs) * 1_000_000;

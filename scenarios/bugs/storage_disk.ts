@@ -116,7 +116,10 @@ const tornTailIsFatal: InjectedBug = {
 
 const members = 4;
 
-/** When the leader's partition starts and ends. It lasts long enough for another leader to be elected. */
+/**
+ * The leader is partitioned from `partitionMs` until `healMs`, which is long enough for another leader to be
+ * elected.
+ */
 const partitionMs = servingMs + 500;
 const healMs = partitionMs + 4000;
 

@@ -122,8 +122,8 @@ const watchBackInTime: InjectedBug = {
 };
 
 /**
- * Enough responses to fill the transport's window (32) and the stream's channel (128) of a client that does
- * not read.
+ * Enough watch responses to block the stream of a client that does not read. The transport's flow-control
+ * window holds 32 responses, and the member buffers 128 more.
  */
 const responsesToFill = 170;
 
@@ -214,7 +214,8 @@ const compactionForgetsRevision: InjectedBug = {
       machines: {
         etcd: etcd({
           members: 1,
-          // With this limit the removals are committed in their own batch, before the marker.
+          // With this limit, the compaction commits its removals in their own batch, before it writes its
+          // "finished" marker.
           compactionBatchLimit: 4,
         }),
       },
@@ -378,7 +379,10 @@ const watchFutureRewound: InjectedBug = {
   },
 };
 
-/** Both watches start at this time, so the same round of the 100 ms sync loop serves them. */
+/**
+ * Both watches start at this time, so that the same pass of the server's catch-up loop, which runs every 100
+ * ms, serves both.
+ */
 const bothWatchMs = 3000;
 
 const watchNegativeStart: InjectedBug = {

@@ -16,9 +16,9 @@ const retentionMs = 2000;
 const dueMs = 5 * retentionMs;
 
 /**
- * Writes a key twice, then keeps reading the first revision until it is compacted. Other clients must not
- * write continuously. Their writes would trigger later compactions, which would hide a compaction that was
- * skipped.
+ * Writes a key twice, then keeps reading the first write's revision until it is compacted. The scenario must
+ * have no client that writes continuously: its writes would trigger later compactions, which would hide a
+ * compaction that was skipped.
  */
 function* probeRetention(client: WorkloadClient): Script {
   const { etcd } = client;

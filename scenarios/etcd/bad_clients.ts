@@ -11,8 +11,9 @@ const vanished = 'a client vanished with a request in flight, a lease and a watc
 const leftBehind = 'left/';
 
 /**
- * The workloads, indexed by client number modulo 3: ordinary clients, clients that the nemesis makes vanish,
- * and clients that it stops from reading responses. The last client runs `watchCleanup` instead.
+ * The workloads, indexed by client number modulo 3: ordinary clients (0), clients that the nemesis kills in
+ * the middle of a request (1), and clients that the nemesis stops from reading responses (2). The last client
+ * runs `watchCleanup` instead.
  */
 const workloads: readonly Workload[] = [
   undisturbed(mixedRegisters),
@@ -38,7 +39,7 @@ function* leaveOpen(client: WorkloadClient): Script {
   }
 }
 
-/** Logs each key that is deleted because its client's lease expired. */
+/** Records a note for each key that is deleted because its client's lease expired. */
 function* watchCleanup(client: WorkloadClient): Script {
   const watch = yield* client.etcd.watch(prefixRange(bytes(leftBehind)));
   for (;;) {

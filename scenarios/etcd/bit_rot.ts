@@ -28,8 +28,8 @@ export const bitRot: EtcdScenario = {
         if (yield* nemesis.until(() => nemesis.commitIndex(nemesis.leader()) > before, 5000))
           nemesis.reached(progressed);
       } else {
-        // Corrupting another disk would exceed what the cluster can tolerate (the fault atlas forbids it), so
-        // only crash and restart this member.
+        // The bit flip was refused, usually because the cluster could not tolerate another corrupt disk. Only
+        // crash and restart this member.
         yield* nemesis.bounce(victim, nemesis.random.between(50, 1500));
       }
     }

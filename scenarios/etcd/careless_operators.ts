@@ -9,8 +9,8 @@ import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
 
 /**
- * The first member number that has no machine. Such members are added only as learners and never start, so
- * they do not affect the quorum.
+ * Member numbers from this one on have no machine. Such members are added only as learners and never start,
+ * so they do not affect the quorum.
  */
 const firstAbsent = 100;
 
@@ -54,7 +54,7 @@ function anyChange({ random, members }: WorkloadClient, nearAbsent: number): Cli
   ]);
 }
 
-/** Disarms all alarms. Returns true if none was active. */
+/** Disarms all alarms. Returns true only if listing the alarms succeeded and none was active. */
 function* disarm({ etcd }: WorkloadClient): Script<boolean> {
   const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
   if (listed.status !== 'ok' || listed.response.kind !== 'alarm') return false;
@@ -65,8 +65,8 @@ function* disarm({ etcd }: WorkloadClient): Script<boolean> {
 }
 
 /**
- * Runs ordinary traffic, but stops when the load phase ends. Otherwise the run would never finish, because it
- * waits for all clients to return.
+ * Runs ordinary traffic, but stops when the fault phase ends (`client.over`). Otherwise the run would wait
+ * the whole `windDownMs` for this client to return.
  */
 function* user(client: WorkloadClient): Script {
   const script = etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 50 })(

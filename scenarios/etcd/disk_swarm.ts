@@ -10,8 +10,8 @@ const forbidden = 'the fault atlas refused a fault because too many disks were d
 type FaultScript = (nemesis: EtcdNemesis) => Script;
 
 /**
- * Injects faults on one disk for a while, then clears them. Usually also restarts the member, in case they
- * stopped it.
+ * Returns a script that injects the faults from `draw` on one disk for a while, then clears them. It usually
+ * also restarts the member, in case the faults stopped it.
  */
 function badDisk(draw: (nemesis: EtcdNemesis) => DiskFaultSettings): FaultScript {
   return function* (nemesis) {

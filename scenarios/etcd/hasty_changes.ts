@@ -26,8 +26,8 @@ function* waitBetweenChanges(nemesis: EtcdNemesis, leader: number, successor: nu
 }
 
 /**
- * Requests two overlapping membership changes from the leader or its successor. Returns the members to be
- * added.
+ * Requests two overlapping membership changes from the leader or its successor. Returns the machines that it
+ * tried to add, or an empty list if the changes were removals.
  */
 function* twoChanges(nemesis: EtcdNemesis, leader: number, successor: number): Script<readonly number[]> {
   const { random, spares } = nemesis;
@@ -52,7 +52,10 @@ function* twoChanges(nemesis: EtcdNemesis, leader: number, successor: number): S
   return grows ? [...new Set(chosen)] : [];
 }
 
-/** Disrupts the leader, so that the other members may miss the outcome of its change. */
+/**
+ * Disrupts the leader, so that the other members may miss the outcome of the leader's membership changes.
+ * `joined` are the machines that were to be added.
+ */
 function* disruptLeader(nemesis: EtcdNemesis, leader: number, joined: readonly number[]): Script {
   const others = nemesis.others(leader, ...joined);
   if (others.length === 0) return;

@@ -75,10 +75,7 @@ import { v2Keys } from './v2_keys.ts';
 import { v2Watches } from './v2_watches.ts';
 import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
 
-/**
- * The etcd scenarios, in the order in which `detcd list` shows them. The build appends the scenarios of new
- * files, and you may reorder the list.
- */
+/** In the order that `detcd` lists them. The build appends new files; you may reorder the list. */
 const scenarios: readonly EtcdScenario[] = [
   calmDays,
   leaderIsolated,
@@ -157,10 +154,7 @@ const scenarios: readonly EtcdScenario[] = [
   carelessOperators,
 ];
 
-/**
- * The etcd scenarios as they are run. Unless a scenario opts out, each seed also randomizes etcd's tuning
- * parameters (knobs) and injects faults that are triggered by events in the run.
- */
+/** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
 export const catalogue: readonly EtcdScenario[] = scenarios.map((scenario) =>
   withEtcdOptions(scenario, { knobs: 'drawn', triggeredFaults: true, ...scenario.machines.etcd.options }),
 );

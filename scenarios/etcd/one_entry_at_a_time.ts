@@ -6,8 +6,8 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 const overwritten = 'entries of one leader were overwritten by another';
 
 /**
- * Lets the leader replicate to one follower only, by dropping its appends to the rest or by partitioning
- * them.
+ * Lets the leader replicate to one follower only, by dropping its appends to the other followers. Usually
+ * also partitions those followers from the leader and that one follower.
  */
 function* replicateToMinority(nemesis: EtcdNemesis): Script {
   const leader = yield* nemesis.untilLeader();

@@ -37,7 +37,10 @@ function* fill(client: WorkloadClient): Script {
   }
 }
 
-/** Follows the operator's procedure: delete, compact, defragment every member, and disarm the alarm. */
+/**
+ * Whenever a NOSPACE alarm is active, follows an operator's procedure to free space: delete, compact,
+ * defragment every member, and disarm the alarm.
+ */
 function* makeRoom(client: WorkloadClient): Script {
   const { etcd } = client;
   for (let quiet = 0; ;) {

@@ -49,7 +49,7 @@ const came = new Topic<Round>('barrier-came');
 const passed = new Topic<Round>('barrier-passed');
 const leaving = new Topic<Round>('barrier-leaving');
 const left = new Topic<Round>('barrier-left');
-/** Logged when a participant loses its session after entering the barrier. */
+/** Recorded when a participant loses its session after entering the barrier. */
 const dropped = new Topic<Round>('barrier-dropped');
 const cameAgain = new Topic<Round>('barrier-came-again');
 
@@ -148,8 +148,8 @@ function barrierFacts(observed: WorkloadRecord): { readonly rounds: number; read
 
 function checkBarrierProperties(observed: WorkloadRecord): PropertyReport[] {
   const entries = passagesOf(observed, came, passed);
-  // Exclude rounds in which a participant lost its session, because the others must treat it as having left.
-  // Also exclude rounds in which one was still waiting when the run ended.
+  // Exclude rounds in which a participant lost its session or had to enter again, because the others must
+  // treat it as having left. Also exclude rounds in which a participant was still waiting when the run ended.
   const broken = new Set([...dropped.of(observed), ...cameAgain.of(observed)].map(({ data }) => data.round));
   for (const { round, returnNs } of entries) if (returnNs === null) broken.add(round);
   const exits = passagesOf(observed, leaving, left).filter(({ round }) => !broken.has(round));

@@ -98,7 +98,7 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
       const configuration = yield* following.next(500);
       if (following.snapshots > Math.max(1, snapshots)) reloaded.note(client, null);
       ({ snapshots } = following);
-      // Once the load phase is over, do not replace this `ConfigFollower` with a new one, because the check
+      // Once the fault phase is over, do not replace this `ConfigFollower` with a new one, because the check
       // requires it to see the final configuration.
       if (client.over) steps = Math.max(steps, 2);
       if (configuration === null) continue;

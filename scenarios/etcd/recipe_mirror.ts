@@ -16,8 +16,8 @@ const copy = bytes('copy/');
 const positionKey = bytes('position');
 const keyNames = ['a', 'b', 'c', 'd', 'e', 'f'];
 /**
- * The mirrored keys must equal the source keys `settleMs` after the last fault. The clients that copy them
- * keep running for `copyOnMs` after it.
+ * The mirrored keys must equal the source keys `settleMs` after the last fault. The clients that copy the
+ * keys keep running until `copyOnMs` after the last fault.
  */
 const settleMs = 8000;
 const copyOnMs = 10_000;

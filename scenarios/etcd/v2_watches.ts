@@ -30,7 +30,7 @@ const writer = v2Traffic({ members, pauseMeanMs: 5, ttlPer100: 40, mix, keys });
 const prompt = { members, pauseMsMax: 0, absencesPer1000: 0, absenceMs: 0 } as const;
 const slow = { members, pauseMsMax: 30, absencesPer1000: 100, absenceMs: 11_000 } as const;
 
-/** Even-numbered clients watch, and the others write. */
+/** The workloads of clients 2, 4, 6 and 8, which watch. All other clients write. */
 const watchers = [
   v2Watcher({ ...prompt, key: '/d', recursive: true, stream: false }),
   v2Watcher({ ...prompt, key: '/', recursive: true, stream: true }),
@@ -65,8 +65,8 @@ export const v2Watches: EtcdScenario = {
       nemesis.heal();
     }
   },
-  // The time that clients get to finish after the load ends. It allows for one request that times out and two
-  // long pauses of a slow watcher.
+  // The time that clients get to finish after the fault phase ends. It allows for one request that times out
+  // and two long pauses of a slow watcher.
   windDownMs: 30_000,
   check: (observed) => checkV2Watchers(observed),
   sometimes: [

@@ -36,8 +36,8 @@ function calmWriters(pauseMs: number): Workload {
 // --- empty cluster
 
 /**
- * The starting point of the viewer's live mode. It has no workload and no nemesis: the user injects
- * everything.
+ * The scenario behind the viewer's "empty cluster", which is simulated in the browser while the user watches.
+ * It has no workload and no nemesis: the user sends every request and injects every fault.
  */
 export const emptyCluster: EtcdScenario = {
   name: 'empty-cluster',
@@ -491,7 +491,7 @@ const lessonQuotaAlarm: EtcdScenario = {
   sometimes: [],
 };
 
-// --- lessons
+// --- The list of all lesson scenarios
 
 /**
  * The lesson scenarios, each about one concept. They are not in the catalogue, because they do not search for

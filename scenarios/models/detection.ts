@@ -159,7 +159,7 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
   };
 }
 
-// --- the table
+// --- Computing the comparison table
 
 interface Result {
   /**

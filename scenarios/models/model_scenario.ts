@@ -48,8 +48,8 @@ export function modelScenario({ agreement, check, ...given }: ModelDefinition): 
 }
 
 /**
- * The default nemesis of the models. It injects one fault at a time, and only kinds that the models can
- * handle. For example, it never fills a disk, which the simulator's default nemesis does.
+ * The default nemesis of the protocol models. It injects one fault at a time, and only kinds that the models
+ * can handle. For example, it never fills a disk.
  */
 export function* serialFaults(nemesis: Nemesis): Script {
   const kinds = nemesis.random.shuffle(episodes).slice(0, nemesis.random.between(1, episodes.length));

@@ -143,7 +143,10 @@ export class Store implements Program {
   private unsaved: RangeUpdate[] = [];
   private isInRound = true;
 
-  /** `entryMs` is the time that the store spends on each entry, which limits its throughput. */
+  /**
+   * `entryMs` is the virtual time that the store spends on writing each log entry, which limits its
+   * throughput.
+   */
   constructor(machine: Machine, entryMs = 0) {
     this.machine = machine;
     this.entryMs = entryMs;

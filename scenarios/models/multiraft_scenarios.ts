@@ -194,7 +194,7 @@ function transactionScenario(
   });
 }
 
-// --- a bank
+// --- A bank workload: transfers between accounts, and audits of the total
 
 const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
 const firstBalance = 100;
@@ -244,7 +244,7 @@ function checkBank({ notes }: WorkloadRecord): readonly PropertyReport[] {
   ];
 }
 
-// --- lists
+// --- A list-append workload, for checking transaction isolation
 
 /**
  * Returns a transaction that reads three lists and appends to some of them. It appends its start timestamp,
@@ -370,7 +370,7 @@ export const multiraftScenarios: readonly ModelScenario[] = [
   ),
 ];
 
-// --- capacity
+// --- Measuring throughput for `detcd compare capacity`
 
 /** Limits a store to 200 entries per second, so that a few dozen clients saturate it. */
 const entryMs = 5;

@@ -147,7 +147,10 @@ function endAt(cell: Cell, { startTs, commitTs }: TransactionRecord): Result {
 
 const requestTimeoutMs = 700;
 const pauseMs = 30;
-/** A lock counts as abandoned if its transaction is still undecided after this many pauses. */
+/**
+ * A client that is blocked by a lock polls the lock's transaction this many times, `pauseMs` apart. If the
+ * transaction is still undecided, the client treats the lock as abandoned.
+ */
 const lockPausesMax = 10;
 
 /**
@@ -156,7 +159,7 @@ const lockPausesMax = 10;
  */
 export class Router {
   private readonly client: Client;
-  /** Leaders by the range's first key. */
+  /** The last known leader of each range, by the range's first key. */
   private readonly leaders = new Map<string, number>();
 
   constructor(client: Client) {
@@ -183,7 +186,10 @@ export class Router {
   }
 }
 
-/** `serializable` also locks the keys that were read, like SELECT FOR UPDATE. */
+/**
+ * With `snapshot`, a commit locks only the keys that the transaction writes. With `serializable`, it also
+ * locks the keys that were read, like SELECT FOR UPDATE. A read-only transaction locks nothing.
+ */
 export type Isolation = 'snapshot' | 'serializable';
 
 export class Transaction {

@@ -101,7 +101,10 @@ type ServerMessage =
    * it missed the last part.
    */
   | { readonly type: 'stream'; readonly id: string; readonly from: number; readonly text: string }
-  /** The response to `psync` for a partial resync. The stream `was` now has the id `id`. */
+  /**
+   * The response to `psync` for a partial resync. `was` is the stream id that the replica sent, and `id` is
+   * the primary's current id, which the replica adopts.
+   */
   | {
       readonly type: 'continue';
       readonly was: string;
@@ -117,7 +120,10 @@ type ServerMessage =
     }
   | { readonly type: 'getack' }
   | { readonly type: 'ack'; readonly id: string; readonly offset: number }
-  /** A sentinel's command to follow `primary`. 0 means become the primary. */
+  /**
+   * A sentinel's command to replicate the server `primary`. If `primary` is 0, the receiver becomes the
+   * primary.
+   */
   | { readonly type: 'replicaof'; readonly primary: number; readonly epoch: number };
 
 /** What the primary knows about a replica. */
@@ -230,7 +236,7 @@ export class Server {
   ): void {
     const offset = this.lastWrites.get(client);
     if (offset === undefined) {
-      // The connection that made the write is gone.
+      // This server knows of no write by this client. A restart or a role change makes it forget them.
       respond(refused);
       return;
     }

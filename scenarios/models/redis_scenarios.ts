@@ -36,7 +36,7 @@ export const fastFailover: Partial<RedisSettings> = { downAfterMs: 3000, failove
 const settledMs = 20_000;
 
 interface WriterOptions {
-  /** A write counts as acknowledged only if WAIT confirms this many replicas. */
+  /** If positive, a write counts as acknowledged only if WAIT confirms that this many replicas have it. */
   readonly wait?: number;
   /** Also read and write shared keys, which are checked against `registers`. */
   readonly shares?: boolean;
@@ -161,7 +161,10 @@ function describeLostWrites(lost: readonly Write[], of: number): StructuredMessa
   });
 }
 
-/** Builds the check for lost writes. `broken` selects the lost writes that Redis guarantees to keep. */
+/**
+ * Builds the check for lost writes. `broken` selects the lost writes that Redis guarantees to keep, and these
+ * fail the check. Other lost writes are only reported as "not guaranteed".
+ */
 function checkWrites(
   guarantee: string,
   broken: (lost: readonly Write[]) => readonly Write[],

@@ -218,7 +218,10 @@ export class Sentinel {
     if (failover?.epoch === message.epoch && message.votedFor === machine.number) failover.votes.add(from);
   }
 
-  /** Delays this sentinel's next attempt, to give the candidate time to finish its failover. */
+  /**
+   * Delays this sentinel's next failover attempt, so that the sentinel it voted for (possibly itself) has
+   * time to finish.
+   */
   private waitBeforeNextTry(): void {
     const { machine, settings } = this;
     this.nextTryMs = machine.nowMs() + 2 * settings.failoverTimeoutMs + machine.random.below(1000);

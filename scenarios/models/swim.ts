@@ -35,10 +35,12 @@ const gossipTargets = 3;
 const exchangeIntervalMs = 30_000;
 /** Keep gossiping to a dead machine for this long, in case it is alive and can refute. */
 const gossipToTheDeadMs = 30_000;
-/** A claim is sent this many times per decimal digit of the cluster size. */
+/** A machine gossips each claim this many times per decimal digit of the cluster size. */
 const retransmitFactor = 4;
 const suspicionFactor = 4;
-/** An unconfirmed suspicion lasts this many times longer than the minimum. */
+/**
+ * A suspicion that no other machine confirms lasts this many times as long as the minimum suspicion timeout.
+ */
 const suspicionMaxFactor = 6;
 /** With this many independent confirmations, the suspicion timeout reaches its minimum. */
 const confirmationsMax = 2;
@@ -192,7 +194,7 @@ export class Gossiper implements Program {
   private receiveClaim(claim: Claim): void {
     const peer = this.known.get(claim.about);
     if (peer === undefined) {
-      // Ignore the failure of a machine that this one has never known.
+      // Ignore claims that an unknown machine is suspect or dead.
       if (claim.state === 'alive') this.learn(claim);
     } else if (isNewer(claim, peer.claim)) {
       if (claim.about === this.machine.number) this.refute(claim);
@@ -386,7 +388,7 @@ function isNewer(claim: Claim, than: Claim): boolean {
  */
 export function suspicionMs(machines: number, confirmations: number): number {
   const shortestMs = suspicionFactor * Math.max(1, log10(machines)) * probeIntervalMs;
-  // The cluster is too small to provide enough confirmations.
+  // The cluster is too small to provide `confirmationsMax` confirmations, so use the minimum timeout.
   if (machines - 2 < confirmationsMax) return shortestMs;
   return shortestMs * (suspicionMaxFactor - (suspicionMaxFactor - 1) * (confirmed[confirmations] ?? 1));
 }

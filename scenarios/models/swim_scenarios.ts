@@ -24,7 +24,7 @@ export interface ViewRecord {
   readonly view: MembershipView | null;
 }
 
-/** The polling interval, which limits the precision of measured times. */
+/** The pause between two rounds of polling, which limits the precision of the measured detection times. */
 const pollIntervalMs = 200;
 /** How long the observer waits for one machine before it polls the next. */
 const pollTimeoutMs = 100;
@@ -59,7 +59,7 @@ export interface Absence {
   readonly member: number;
   readonly fromMs: number;
   toMs: number;
-  /** The detection time in ms, by detecting machine. */
+  /** For each machine that detected the failure, how many ms after `fromMs` it did so. */
   readonly learned: Map<number, number>;
 }
 

@@ -40,7 +40,10 @@ export interface Transaction<Change> {
   readonly change: Change;
 }
 
-/** A line of the log file. After a torn line, loading skips everything up to the next `start` line. */
+/**
+ * A line of the log file. Each process appends a `start` line when it starts. If a crash tore a line, loading
+ * skips everything from there to the next `start` line.
+ */
 type LogRecord<Change> =
   | Transaction<Change>
   | { readonly accepted: number }
@@ -199,7 +202,10 @@ export class Zab<Change> {
     else if ('cutAfter' in line) this.log.length = this.countUpTo(line.cutAfter);
   }
 
-  /** Appends and syncs `lines`, then calls `then` unless the phase has changed. */
+  /**
+   * Appends and syncs `lines`, then calls `then`, unless the member has entered a new phase or any sync has
+   * failed.
+   */
   private save(lines: readonly LogRecord<Change>[], then: () => void): void {
     const { generation, machine } = this;
     for (const line of lines) this.take(line);
@@ -302,7 +308,7 @@ export class Zab<Change> {
       return;
     }
     if (phase !== 'electing') {
-      // Join the established leader.
+      // The sender is not in an election. If it is the leader, follow it.
       if (phase === 'leading') this.follow(from);
       return;
     }

@@ -248,7 +248,9 @@ export class Server implements Program {
     this.pendingWrites.delete(request);
   }
 
-  /** Drops all client connections. */
+  /**
+   * Forgets all pending writes, watches and session activity, as if every client connection had been dropped.
+   */
   private disconnect(): void {
     for (const each of [this.pendingWrites, this.watches, this.events, this.waiting, this.lastSeenMs])
       each.clear();

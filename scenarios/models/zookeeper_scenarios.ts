@@ -100,7 +100,7 @@ export class Connection {
     }
   }
 
-  /** Waits until a watch fires or a request fails. */
+  /** Waits until a watch fires, or until a request times out or is rejected. */
   *event(): Script {
     for (;;) {
       const reply = yield* this.request({ op: 'wait', forMs: sessionMs / 3 }, sessionMs / 2);
@@ -380,7 +380,7 @@ function* holdOnce(client: Client, connection: Connection, isNaive: boolean): Sc
     if (place < before && before < Infinity) client.note('woke', own);
     if (place === 0) break;
     before = place;
-    // Null means that the predecessor was just deleted.
+    // `next` is null if the predecessor's node was just deleted. There is then no event to wait for.
     const next = isNaive ? undefined : yield* connection.read(queue?.[place - 1] as string, true);
     if (next === undefined && !isNaive) return false;
     if (next !== null) yield* connection.event();

@@ -33,8 +33,8 @@ import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traf
 type Mix = Weights<RequestKind | 'watch' | 'auth'>;
 
 /**
- * Omits requests that could stop members or lock out other clients: membership changes, alarms and enabling
- * auth.
+ * The general request mix. It omits requests that could stop members or lock out other clients: membership
+ * changes, alarms and enabling auth.
  */
 const everything: Mix = {
   put: 20,
@@ -136,8 +136,8 @@ class AnyCalls extends Traffic {
 
   private *sendRequest(kind: RequestKind): Script {
     const { etcd } = this;
-    // Draw values from only the two most recent ones, so that some writes repeat a value and differ only in
-    // their revisions.
+    // Keep only the two most recent values for requests to draw from, so that some writes repeat a value and
+    // differ only in their revisions.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
     const drawn = this.withLease(anyClientRequest(this.random, { kinds: [kind], ...this.options() }));
@@ -186,8 +186,8 @@ class AnyCalls extends Traffic {
   }
 
   /**
-   * Sleeps until about the time when the last granted lease expires, so that the next renewal races with the
-   * leader's revocation of the lease.
+   * If this client's last lease expires soon, sleeps until about that time, so that the next renewal races
+   * with the leader's revocation of the lease.
    */
   private *untilLate(): Script {
     const { lease, random, client } = this;

@@ -102,8 +102,8 @@ export function authChurn(options: Partial<AuthChurnOptions> = {}): Workload {
 /**
  * Retries until the request has taken effect. An error such as "already exists" counts as success.
  *
- * Returns true if an attempt had an unknown outcome. A partitioned member may still hold that attempt, which
- * can take effect at any later time.
+ * Returns true if some attempt had an unknown outcome. A partitioned member may still hold that attempt, so
+ * the request may take effect again at any later time.
  */
 function* callUntilDone(client: WorkloadClient, request: ClientRequest): Script<boolean> {
   for (let mayBePending = false; ;) {

@@ -63,8 +63,8 @@ export function leasesTogether(): Workload {
 }
 
 /**
- * Renews leases just before they expire. After a successful renewal it renews again, to verify that the lease
- * was really extended.
+ * Renews leases just before they expire. Each successful renewal is followed at once by a second one, whose
+ * response shows whether the first really extended the lease.
  */
 export function lateRenewals(): Workload {
   return function* workload(client): Script {

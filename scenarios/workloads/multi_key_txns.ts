@@ -38,7 +38,7 @@ const multiKeyDefaults: MultiKeyOptions = {
 /** A lease id that is never granted. A txn that uses it must fail entirely. */
 const missingLease: LeaseId = 404n;
 
-/** A client logs one record per this many group reads, instead of one per read, to keep the log short. */
+/** To keep the log short, a client logs one `groups-read` record per this many reads of a key group. */
 const readsPerNote = 25;
 
 interface MixedGroup {

@@ -83,8 +83,8 @@ function queueOperations(observed: WorkloadRecord): PriorityOperation[] {
 }
 
 /**
- * Rebuilds the dequeue operations from the consumers' logs. A dequeue's start time is that of its first
- * attempt, because an attempt that timed out may already have claimed the item that a retry returns.
+ * Rebuilds the dequeue operations from the consumers' logs. A dequeue starts with its first attempt, because
+ * an attempt that timed out may already have claimed the item that a retry returns.
  */
 function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, number>): PriorityOperation[] {
   const operations: PriorityOperation[] = [];

@@ -15,8 +15,9 @@ const responseMsMax = 1000;
 const topic = 'slow-response';
 
 /**
- * Wraps a workload so that its clients record slow responses. Timing starts after a client's first successful
- * request, because until then there may be no leader.
+ * Wraps a workload so that its clients record slow responses to `get`, `put`, `delete` and `compareAndSwap`.
+ * Requests sent through `client.etcd` are not timed. Timing starts after a client's first successful request,
+ * because until then there may be no leader.
  */
 export function withResponseTiming(workload: Workload): Workload {
   return (client) => workload(new TimingClient(client));

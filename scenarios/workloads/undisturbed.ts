@@ -21,8 +21,8 @@ const waitMsMax = 300;
 type KeyCalls = Pick<WorkloadClient, 'get' | 'put' | 'delete' | 'compareAndSwap'>;
 
 /**
- * Returns a `registers` workload that records every failed or slow request for `checkUndisturbed`. Use it
- * only in scenarios without member faults.
+ * Returns a `registers` workload that records failed or slow requests for `checkUndisturbed`, starting after
+ * each client's first successful request. Use it only in scenarios without member faults.
  */
 export function undisturbed(options: RegistersOptions): Workload {
   checkInput(registersSchema, options, 'undisturbed()');

@@ -123,6 +123,9 @@ interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 're
 /**
  * Checks that the v2 history is linearizable. An operation without a response may take effect at any time
  * after its call.
+ *
+ * If the search runs out of steps, only the beginning of the history is checked, or none of it. That is not a
+ * violation, and the report's `detail` says how many operations were checked.
  */
 export function checkV2Traffic({ notes }: WorkloadRecord): readonly PropertyReport[] {
   const history = historyOf(notes);

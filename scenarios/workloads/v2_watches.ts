@@ -138,7 +138,8 @@ const usualStepsMax = 30_000;
 
 /**
  * Checks v2 operations and watches together. All watch events are checked. If the linearizability search
- * exceeds `stepsMax`, it is retried on the first half of the history.
+ * exceeds `stepsMax`, it is retried on the first half of the history, then on the first quarter, and so on.
+ * The report's `detail` says how many operations were checked.
  */
 export function checkV2Watchers(
   { notes }: Pick<WorkloadRecord, 'notes'>,

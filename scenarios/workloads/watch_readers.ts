@@ -77,8 +77,8 @@ function* startRevision({ etcd, random }: WorkloadClient, options: WatchReaderOp
 }
 
 /**
- * Opens several watches from `start` and reads them in random order for a while. A compacted watch restarts
- * at the compaction revision.
+ * Opens several watches, 10 revisions apart from `start` on (or all from now if `start` is 0), and reads them
+ * in random order for a while. A compacted watch restarts at the compaction revision.
  */
 function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: number): Script {
   const { etcd, random } = client;
@@ -119,8 +119,8 @@ export interface CompactorOptions {
   /** The pause between compactions. Default: 200. */
   readonly intervalMs: number;
   /**
-   * Compactions may request revisions up to this far beyond the current one, which must be rejected. Default:
-   * 5.
+   * Compactions request revisions up to `beyond - 1` past the current one. A request for a future revision
+   * must be rejected. Default: 5.
    */
   readonly beyond: number;
 }

@@ -10,7 +10,8 @@ import * as z from 'zod';
 import { hintFor } from './near_name.ts';
 import { type FieldPath, UsageError } from './usage_error.ts';
 
-// Otherwise zod compiles schemas with `new Function`, which the viewer's content security policy forbids.
+// Turn off zod's JIT. It compiles schemas with `new Function`, which the viewer's content security policy
+// forbids.
 z.config({ jitless: true });
 
 export { UsageError };
@@ -58,7 +59,8 @@ type Issue = z.core.$ZodIssue;
 function mainIssue(issues: readonly Issue[]): Issue {
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? (issues[0] as Issue);
   if (issue.code !== 'invalid_union' || issue.errors.length === 0) return issue;
-  // The user probably meant the alternative with the right type, whose issues are about its fields.
+  // The value matches no alternative of a union. Report the alternative whose issues are about its fields
+  // rather than its type, because the user probably meant that one.
   const alternatives = issue.errors.toSorted((a, b) => a.length - b.length).map(mainIssue);
   const meant = alternatives.find(({ path, code }) => path.length > 0 || code === 'unrecognized_keys');
   return meant === undefined ? issue : { ...meant, path: [...issue.path, ...meant.path] };
@@ -102,7 +104,8 @@ function describeExpectation(issue: z.core.$ZodRawIssue): string {
     case 'invalid_format':
       return `a string that matches ${issue.pattern ?? issue.format}`;
     case 'invalid_union': {
-      // A discriminated union lists the values of its discriminator instead of errors.
+      // For a discriminated union, zod gives the allowed values of the discriminator instead of one error per
+      // alternative.
       const options: unknown = issue['options'];
       return listAlternatives(
         Array.isArray(options)

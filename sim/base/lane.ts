@@ -4,7 +4,10 @@
  */
 export interface Lane {
   readonly id: number;
-  /** A `member` is a machine with a role such as leader. A `client` runs the workload. */
+  /**
+   * A `member` is a machine with a role such as leader or follower. A `machine` has no such role. A `client`
+   * runs the workload. `world` is lane 0.
+   */
   readonly kind: 'world' | 'member' | 'machine' | 'client';
   readonly name: string;
   /**

@@ -22,7 +22,7 @@ export interface StructuredMessage {
   readonly message: string;
 }
 
-/** A message that still needs fields which only the caller knows, such as the member's name. */
+/** A function that completes a message with fields that only its caller knows, such as the member's name. */
 export type PendingMessage<Name extends string> = (context: Record<Name, MessageField>) => StructuredMessage;
 
 type FieldNames<Template> = Template extends `${string}{${infer Name}}${infer Rest}`

@@ -119,7 +119,10 @@ function isApplication(nemesis: Nemesis, machine: number): boolean {
   return nemesis.lane(machine).kind === 'machine';
 }
 
-/** Picks the machine to target. Applications are preferred, then leaders. */
+/**
+ * Picks the machine to target at random. It favours machines that run ordinary programs, and after those,
+ * leaders.
+ */
 function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
   const { random } = nemesis;
   const applications = targets.filter((each) => isApplication(nemesis, each));
@@ -139,8 +142,8 @@ function targetsOf(nemesis: Nemesis, names: readonly string[] | undefined): numb
 }
 
 /**
- * Crashes or kills those of `machines` that are running, and returns a function that restarts them. The
- * others are not restarted, so that a program that had already finished does not run again.
+ * Crashes or kills those of `machines` that are running, and returns a function that restarts them. Machines
+ * that were already down stay down, so that a program that had finished does not run again.
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill'): () => void {
   const running = machines.filter((each) => nemesis.isUp(each));
@@ -160,7 +163,7 @@ function separate(nemesis: Nemesis, machines: readonly number[]): () => void {
   return () => nemesis.heal();
 }
 
-/** Returns all other endpoints of the network. */
+/** Returns every network endpoint (machine or client) except `machine`. */
 function neighbours(nemesis: Nemesis, machine: number): number[] {
   return [...nemesis.machines(), ...nemesis.clientEndpoints].filter((each) => each !== machine);
 }
@@ -226,7 +229,8 @@ const disruptions: readonly Disruption[] = [
           nemesis.inject({ kind: 'links', ...nemesis.usualLinks, ...settings });
           return;
         }
-        // Links between machines that are not targets must stay as they are.
+        // Change only the victim's links, because links between machines that are not targets must stay as
+        // they are.
         nemesis.inject({ kind: 'link', from: [victim], to: neighbours(nemesis, victim), settings });
         nemesis.inject({ kind: 'link', from: neighbours(nemesis, victim), to: [victim], settings });
       };
@@ -253,7 +257,8 @@ const disruptions: readonly Disruption[] = [
     family: 'clock',
     start(nemesis, victim, targets) {
       const { random } = nemesis;
-      // The drift lasts until the recovery phase, because it needs time to accumulate.
+      // Only the clock step is undone when this fault heals. The drift lasts until the recovery phase,
+      // because it needs time to accumulate.
       for (const machine of groupAmong(nemesis, victim, targets))
         nemesis.clockDrift(machine, random.between(-50_000, 50_000));
       const stepMs = random.between(-10_000, 10_000);

@@ -169,7 +169,7 @@ const disk = fault('disk', {
   },
 });
 
-// --- disk fault settings
+// --- Faults that are switched on and off through a disk's settings
 
 const settingsSchema: z.ZodType<DiskFaultSettings> = z.strictObject(
   Object.fromEntries(
@@ -183,7 +183,10 @@ const settingsSchema: z.ZodType<DiskFaultSettings> = z.strictObject(
 
 const byteLimit = z.union([z.number().min(0), z.literal(Infinity)]);
 
-/** Validates the settings as a script writes them. A limit of Infinity means off and is not recorded. */
+/**
+ * Validates disk fault settings as a nemesis script passes them. There a limit may be Infinity, which means
+ * off. Such a setting is left out of the fault schedule.
+ */
 const settingsInputSchema = z
   .strictObject(
     Object.fromEntries(
@@ -305,7 +308,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
   },
 });
 
-// --- stalls
+// --- Stalling and releasing a disk
 
 const diskStall = fault('diskStall', { member: aMachine })({
   does: 'stalls a disk until `diskRelease`: no sync completes and no process can start',
@@ -365,7 +368,7 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
   },
 });
 
-// --- bit rot
+// --- Bit rot: flipping bits in durable data
 
 /** The options of `rotDisk`: where to flip bits, and how many. */
 export interface BitRotOptions {
@@ -465,9 +468,12 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
   },
 });
 
-// --- swapped and wiped disks
+// --- Swapping and wiping disks
 
-/** Powers off a machine whose process has exited but whose page cache still holds unsynced writes. */
+/**
+ * Cuts the power of a machine whose process has exited, if its page cache still holds unsynced writes. A disk
+ * can be swapped or wiped only when it has none.
+ */
 function powerOff(nemesis: VerbHost, member: MachineRef): void {
   if (!nemesis.isUp(member) && nemesis.disk(member).hasUnsynced()) {
     nemesis.inject({ kind: 'crash', member, mode: 'drop' });

@@ -165,7 +165,8 @@ export function faultFor<Context>() {
 }
 
 /**
- * Defines a generic fault: `fault('pause', { member: aMachine })({ ... })`. The fields determine its type.
+ * Defines a generic fault, which works on machines of any service: `fault('pause', { member: aMachine })({
+ * ... })`. The TypeScript type of its parameters is inferred from the fields.
  */
 export const fault = faultFor<FaultWorld>();
 
@@ -181,7 +182,7 @@ export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults):
   return Object.assign({}, ...faults.map(({ verbs }) => verbs)) as VerbsOf<Faults>;
 }
 
-// --- what generic faults act on
+// --- The parts of the simulation that generic faults act on
 
 export interface FaultWorld {
   readonly nowNs: number;
@@ -192,7 +193,10 @@ export interface FaultWorld {
   readonly endpoints: readonly number[];
   machine(member: number): Machine;
   diskPolicy(member: number): DiskPolicy;
-  /** Changes a disk as a consequence of the trace event `cause`, and notifies its policy. */
+  /**
+   * Applies `change` to a machine's disk, and then notifies the service's `DiskPolicy`. The resulting trace
+   * events get `cause` as their cause.
+   */
   changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void;
   annotate(kind: 'note', text: string): void;
   reached(goal: string): void;
@@ -246,9 +250,15 @@ export interface DiskPolicy {
   readonly mediaFolder?: string;
   /** Whether the service detects corruption of this file or folder. */
   hasChecksums?(path: string): boolean;
-  /** Returns false to veto the damage. If it returns true, the fault is injected. */
+  /**
+   * Called before a fault that damages data is injected. Returns false to veto the fault, or true to let it
+   * be injected.
+   */
   damage?(harm: ReplicaDamage): boolean;
-  /** Whether the machine has lost its data, so that starting it counts as damage. */
+  /**
+   * Whether the machine's disk has been wiped. Restarting such a machine counts as damage, because it rejoins
+   * without the data that it had acknowledged.
+   */
   isWiped?(member: number): boolean;
   /** Whether the two machines have each other's disks, so that swapping them is a repair. */
   areSwapped?(one: number, two: number): boolean;
@@ -262,7 +272,7 @@ export interface DiskPolicy {
   swapped?(one: number, two: number): void;
 }
 
-// --- what the nemesis methods of a fault type can use
+// --- The interface that a fault type's nemesis methods use
 
 /**
  * The part of the nemesis that the methods of fault types use: a read-only view of the world, and `inject`.
@@ -276,7 +286,7 @@ export interface VerbHost {
   mediaFolder(member: MachineRef): string;
   /**
    * Injects a fault now and appends it to the fault schedule. Returns false if the fault does not apply right
-   * now or the fault atlas vetoes it.
+   * now, or if it would damage more disks than the service tolerates (see `DiskPolicy`).
    */
   inject(action: { readonly kind: string } & Readonly<Record<string, unknown>>): boolean;
 }
@@ -302,8 +312,8 @@ export interface DiskView {
 }
 
 /**
- * What the user selected in the viewer. Members and clients are identified by endpoint number. Clients are
- * numbered after all machines.
+ * What the user opened the viewer's fault menu for. Members and clients are identified by endpoint number.
+ * Clients are numbered after all machines.
  */
 export type MenuTarget =
   | { readonly kind: 'cluster' }
@@ -319,7 +329,7 @@ export type MenuTarget =
 
 export type MenuEntry<Action> = readonly [id: string, label: StructuredMessage, action: Action];
 
-// --- descriptions
+// --- Helpers for describing faults
 
 /** Returns an endpoint's name, such as `n1`, `worker-2` or `c1`. */
 export type NameOf = (endpoint: number) => string;
@@ -366,7 +376,7 @@ export function formatShortDuration(time: number): string {
   return `${digitsText.includes('.') ? digitsText.replace(/\.?0+$/, '') : digitsText} ${unit.name}`;
 }
 
-// --- shrink candidates
+// --- Helpers for computing shrink candidates
 
 /**
  * Returns shrink candidates for `settings`: each is a copy with one entry removed. Returns no candidates if
@@ -378,7 +388,10 @@ export function withoutOne<Settings extends object>(settings: Settings): Setting
   return entries.map((_, i) => Object.fromEntries(entries.filter((__, j) => j !== i)) as Settings);
 }
 
-/** Returns `amount / factor` as a shrink candidate, or nothing if its magnitude is below 100. */
+/**
+ * Returns `amount / factor` as a single shrink candidate. Returns no candidate if that quotient's magnitude
+ * is below 100.
+ */
 export function smaller(amount: number, factor: number): number[] {
   const less = Math.trunc(amount / factor);
   return Math.abs(less) < 100 ? [] : [less];

@@ -1,6 +1,7 @@
 /**
- * The field types of faults. A field is a zod schema or a reference to machines. References are special
- * because the nemesis resolves their names, a run checks that they exist, and the shrinker renumbers them.
+ * The types of a fault's parameters (its fields). A field is either a zod schema or a reference to machines.
+ * References need their own type because the nemesis resolves machine names in them, a run checks that the
+ * machines exist, and the shrinker renumbers them.
  */
 import * as z from 'zod';
 import { checkInput, wholeNumber } from '../base/input.ts';
@@ -18,9 +19,14 @@ export type MachineRef = number | string;
 export type MachineList = string | readonly MachineRef[];
 
 /**
- * What a reference may name: any `machine`, a `member` of the fault's own service, any `endpoint` of the
- * network, or a `client` of the fault's own service. Clients are numbered from 1. All other targets use
- * endpoint numbers.
+ * What a fault's parameter may name:
+ *
+ * - `machine`: any machine.
+ * - `member`: a machine of the service that defines the fault.
+ * - `endpoint`: any machine or client on the network.
+ * - `client`: a client, by its client number, counted from 1.
+ *
+ * All but `client` use network endpoint numbers.
  */
 export type ReferenceTarget = 'machine' | 'member' | 'endpoint' | 'client';
 
@@ -57,10 +63,10 @@ type WithOptionals<Of> = Flat<
   }
 >;
 
-/** The values of these fields, as they are recorded. */
+/** The values of a fault's parameters as the fault schedule records them, with machines as numbers. */
 export type ValuesOf<Of extends Fields> = WithOptionals<{ [Name in keyof Of]: ValueOf<Of[Name]> }>;
 
-/** The values of these fields, as a script may write them. */
+/** The values of a fault's parameters as a script may write them, with machines as names or numbers. */
 export type InputsOf<Of extends Fields> = WithOptionals<{
   [Name in keyof Of]: Of[Name] extends MachineField<unknown, infer Input> ? Input : ValueOf<Of[Name]>;
 }>;
@@ -90,7 +96,7 @@ export function millisecondsBetween(min: number, max: number): z.ZodNumber {
   return z.number(expected).min(min, expected).max(max, expected);
 }
 
-/** A duration in ms that is still a safe integer in ns. */
+/** A schema for a duration in ms. Its limit keeps the duration a safe integer when converted to ns. */
 export const aDuration = millisecondsBetween(0, 9_000_000_000);
 
 /** A duration in ms that may be Infinity. */

@@ -12,15 +12,16 @@ import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
 export interface FaultMethods {
   /**
    * Simulates a power loss. For SIGKILL, use `kill`. `mode` decides which unsynced writes survive (default
-   * 'random').
+   * 'random'). If `closes` is true, peers see the machine's connections close.
    *
-   * If the disk has reported a sync as successful without persisting it, unsynced writes are dropped instead
-   * of torn. That fault is meant to leave a stale database, and tearing would leave a corrupt one.
+   * If the disk has reported a sync as successful without persisting it, every mode except 'keep' becomes
+   * 'drop'. Such a lying disk is meant to leave a stale database, and torn writes would leave a corrupt one.
    */
   crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
   /**
-   * Starts a machine that is down. Returns false if the fault atlas vetoes the start, as it may for a wiped
-   * disk. If the page cache still serves data from a failed sync, the machine is power-cycled first.
+   * Starts a machine that is down. If its page cache still serves data from a failed sync, the machine is
+   * power-cycled first. Returns false if the limits on disk damage (the fault atlas) veto the start, as they
+   * may for a wiped disk.
    */
   restart(member: MachineRef): boolean;
   /** Pauses the process until `resume`, like SIGSTOP. Its disk keeps working. */
@@ -57,9 +58,9 @@ export interface FaultMethods {
    */
   links(change: LinksChange): void;
   /**
-   * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters
-   * follow the other links, so `{}` removes the override. Probabilities are per message, in parts per 10,000.
-   * Delays are in ms.
+   * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters keep
+   * the network-wide values, so `{}` removes the override. Probabilities are per message, in parts per
+   * 10,000. Delays are in ms.
    */
   link(from: MachineList, to: MachineList, change: LinkChange): void;
   /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
@@ -90,7 +91,7 @@ export interface FaultMethods {
   ): void;
   /**
    * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
-   * `{}` clears them all. Returns false if the fault atlas vetoes the change.
+   * `{}` clears them all. Returns false if the limits on disk damage (the fault atlas) veto the change.
    *
    * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless `mediaUnder`
    * names another folder.
@@ -107,17 +108,17 @@ export interface FaultMethods {
   releaseDisk(member: MachineRef): boolean;
   /**
    * Flips bits in one durable sector of a file, or of any file in a folder. Returns false if there is no such
-   * sector or the fault atlas vetoes the fault.
+   * sector, or if the limits on disk damage (the fault atlas) veto the fault.
    */
   rotDisk(member: MachineRef, place?: BitRotOptions): boolean;
   /**
-   * Swaps the disks of two machines that are down. Returns false if either is running or the fault atlas
-   * vetoes the fault.
+   * Swaps the disks of two machines that are down. Returns false if either is running, or if the limits on
+   * disk damage (the fault atlas) veto the fault.
    */
   swapDisks(one: MachineRef, two: MachineRef): boolean;
   /**
-   * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running or
-   * the fault atlas vetoes the fault.
+   * Replaces the disk of a machine that is down with an empty one. Returns false if the machine is running,
+   * or if the limits on disk damage (the fault atlas) veto the fault.
    */
   wipeDisk(member: MachineRef): boolean;
 }

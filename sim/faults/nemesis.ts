@@ -42,7 +42,7 @@ import type { FaultRegistry } from './registry.ts';
 export interface GroupView {
   /** The current members, ascending. */
   readonly members: readonly number[];
-  /** The machines that were never members. */
+  /** The spare machines: those that have never been members and can still be added. */
   readonly spares: readonly number[];
   /** Returns the running leader with the highest term, or 0. */
   leader(): number;
@@ -125,7 +125,8 @@ export class Nemesis implements VerbHost {
    */
   inject<Of extends Fields>(type: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean;
   inject(actionOrType: AnyAction, values?: object): boolean {
-    // A fault without fields needs no values, so their absence does not identify the overload.
+    // Decide which overload was called. A fault type that has no fields may be passed without `values`, so
+    // also check whether the first argument has an `apply` method.
     const isType = values !== undefined || typeof Reflect.get(actionOrType, 'apply') === 'function';
     const action = isType ? { ...values, kind: actionOrType.kind } : actionOrType;
     const resolved = mapReferences(this.host.faults.find(action)?.fields ?? {}, action, (target) => ({
@@ -135,7 +136,7 @@ export class Nemesis implements VerbHost {
     return this.host.apply(resolved ?? action);
   }
 
-  // --- names
+  // --- Resolving the names of machines and clients
 
   /**
    * Resolves a machine's or client's name or number to its endpoint number. Throws UsageError if it does not
@@ -193,7 +194,7 @@ export class Nemesis implements VerbHost {
     return this.host.groups.get(this.lane(machine).group ?? '');
   }
 
-  // --- queries
+  // --- Querying the state of the cluster
 
   /** The machine numbers of the primary service's members. */
   get members(): readonly number[] {
@@ -271,7 +272,7 @@ export class Nemesis implements VerbHost {
     return this.machines().filter((machine) => !excluded.includes(machine));
   }
 
-  /** Returns `members` without the given machines. */
+  /** Returns the primary service's members, except the given machines. */
   peers(...machines: readonly MachineRef[]): number[] {
     return this.others(...machines).filter((machine) => this.group.members.includes(machine));
   }
@@ -302,7 +303,7 @@ export class Nemesis implements VerbHost {
     return this.host.lanes.filter(({ kind }) => kind === 'client').map(({ id }) => id);
   }
 
-  // --- waits and annotations
+  // --- Waiting, and adding notes and goals to the run
 
   /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   sleep(ms: number): Script {
@@ -348,7 +349,7 @@ export class Nemesis implements VerbHost {
     return until(() => !this.isUp(member), timeoutMs);
   }
 
-  /** Marks one of the scenario's "sometimes" goals as reached. */
+  /** Marks one of the scenario's coverage goals (its `sometimes` list) as reached. */
   reached(goal: string): void {
     if (!this.host.hasReached(goal)) this.inject({ kind: 'goal', goal });
   }
@@ -358,7 +359,7 @@ export class Nemesis implements VerbHost {
     this.inject({ kind: 'note', text });
   }
 
-  // --- partitions (`heal` ends them)
+  // --- Network partitions, which last until `heal`
 
   /** Partitions the groups from each other, in both directions. Links within a group are not changed. */
   partition(...groups: readonly MachineList[]): void {
@@ -368,8 +369,8 @@ export class Nemesis implements VerbHost {
   }
 
   /**
-   * Partitions a machine or a group from the members of all services. The workload still reaches it, unless
-   * there are no other members: then it is partitioned from the workload's clients.
+   * Partitions a machine or a group from the members of all services. The workload's clients can still reach
+   * it. If there are no other members, it is partitioned from the clients instead.
    */
   isolate(member: MachineRef): void {
     const isolated = this.machines([member]);
@@ -444,7 +445,7 @@ export class Nemesis implements VerbHost {
     }
   }
 
-  // --- stops and restarts
+  // --- Composite faults: restarts, attacks on the leader, suspension and clock drift
 
   /** Crashes the machine, waits `downMs` and restarts it. */
   *bounce(member: MachineRef, downMs: number, mode: CrashMode = 'random'): Script {
@@ -495,7 +496,10 @@ export class Nemesis implements VerbHost {
     }
   }
 
-  /** Waits for a leader and runs `attack` on it, `times` times. `attack` must heal its own faults. */
+  /**
+   * Repeats `times` times: waits up to 10 s for a leader and, if there is one, runs `attack` on it. `attack`
+   * must heal its own faults.
+   */
   *huntLeaders(times: number, attack: (leader: number) => Script): Script {
     checkArguments('huntLeaders', { times, attack }, { times: repetitions, attack: syncFunction });
     for (let i = 0; i < times; i++) {

@@ -114,12 +114,15 @@ function isMessageType(value: unknown): value is MessageTypeName {
 
 const only = messageTypes.optional();
 
-/** Converts a link selected in the viewer to the fields of a fault. */
+/**
+ * Converts a link that the user selected in the viewer to a fault's `from` and `to` lists, plus the selected
+ * message type, if any.
+ */
 function linkOf({ from, to, type }: Extract<MenuTarget, { readonly kind: 'link' }>) {
   return { from: [from], to: [to], type: isMessageType(type) ? type : undefined };
 }
 
-// --- partitions and holds
+// --- Faults that drop or hold back all messages on a link
 
 const partition = fault('partition', { from: endpointList, to: endpointList, only })({
   does: "drops messages from the endpoints in `from` to those in `to`, including messages in flight. It affects one direction only. `only: ['MsgApp', ...]` limits it to these raft message types (etcd's names)",
@@ -362,7 +365,7 @@ const heal = fault(
       : [],
 });
 
-// --- link parameters
+// --- Faults that change the loss, delay and bandwidth of links
 
 /** Describes a link's loss, duplication, reordering and corruption rates, leaving out those that are zero. */
 function describeRates({

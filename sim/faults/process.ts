@@ -93,8 +93,8 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
 const restart = fault('restart', { member: aMachine })({
   does: 'starts the process 20 ms later, from the contents of its disk',
   /**
-   * A member loses acknowledged data if it starts on an empty disk, or on a page cache that hides a failed
-   * sync.
+   * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
+   * wiped disk, or on a page cache that still serves data from a failed sync.
    */
   harms(world, action) {
     const { disk, isUp, booting } = world.machine(action.member);
@@ -218,6 +218,9 @@ const kill = fault('kill', { member: aMachine })({
   },
 });
 
-/** The two lists are separate so that `genericFaults` can order them around the network faults. */
+/**
+ * The process faults. They are split into two lists, `lifeFaults` and `endFaults`, so that `genericFaults`
+ * can put the network faults between them.
+ */
 export const lifeFaults = [crash, restart, pause, resume] as const;
 export const endFaults = [stop, kill] as const;

@@ -1,7 +1,7 @@
 /**
- * Looks up fault types by kind, to validate, describe and shrink faults. A registry has the generic fault
- * types and those of some services. For any other kind, it falls back on the description that the run
- * recorded.
+ * Looks up fault types by kind, to validate, describe and shrink faults. A registry holds the generic fault
+ * types and those of the services that were added to it. A fault of any other kind is described with the text
+ * that its run recorded.
  */
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
@@ -68,7 +68,10 @@ export function faultsOf({
 /** A set of fault types, each with a distinct `kind`. */
 export class FaultRegistry {
   private readonly byKind = new Map<string, AnyFaultType>(genericFaults.map((each) => [each.kind, each]));
-  /** For each fault kind, the kinds of the services that define it. Generic faults have no entry. */
+  /**
+   * For each fault kind, the services (by their `kind`, such as `etcd`) that define it. Generic faults have
+   * no entry.
+   */
   private readonly owners = new Map<string, readonly string[]>();
 
   constructor(services: readonly FaultSource[] = []) {
@@ -109,7 +112,7 @@ export class FaultRegistry {
     );
   }
 
-  // --- validation
+  // --- Validating faults and fault schedules
 
   /**
    * Validates one injection of a fault and returns its fault type. Throws UsageError if it is malformed or
@@ -177,7 +180,7 @@ export class FaultRegistry {
     }
   }
 
-  // --- descriptions
+  // --- Describing faults for reports and the viewer
 
   /** Describes a fault: `crash n2, unsynced writes are lost`. */
   describe(action: AnyAction, { lanes, faultDescriptions }: FaultNames): StructuredMessage {
@@ -240,7 +243,7 @@ export class FaultRegistry {
     });
   }
 
-  // --- shrinking
+  // --- Shrinking faults and fault schedules
 
   /** Returns simpler variants of a fault for the shrinker to try, simplest first. */
   shrinkCandidates(action: FaultAction): readonly FaultAction[] {
@@ -248,8 +251,9 @@ export class FaultRegistry {
   }
 
   /**
-   * Renumbers the endpoints in a fault schedule, and the clients if `clients` is given. A fault is dropped if
-   * none of the machines in one of its fields has a new number.
+   * Renumbers the machines and clients that a fault schedule names, after shrinking has removed some of them.
+   * `endpoints` and `clients` map old numbers to new ones. A fault is dropped if one of its fields names only
+   * removed machines.
    */
   renumbered(
     schedule: readonly ScheduledFault[],

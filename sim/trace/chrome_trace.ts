@@ -9,8 +9,8 @@ import { argument, Kind, customMessageTypes, roleNames, statusNames } from './ki
 import type { RecordedEvents, RecordedRun } from './run_info.ts';
 
 /**
- * The thread ids within a member's process in the exported trace. A client's process instead has one thread
- * for each logical process of its history.
+ * The thread ids within a member's process in the exported trace. For a client, the thread id is instead the
+ * process number that the operation has in the linearizability history.
  */
 const Thread = { role: 1, messages: 2 } as const;
 
@@ -25,7 +25,8 @@ type Args = Readonly<Record<string, string | number>>;
 const micros = (ns: number): number => ns / 1000;
 
 /**
- * Sending and receiving take no time, but a flow arrow must attach to a slice. This is that slice's length.
+ * The duration, in ns, given to each send and receive in the exported trace. They take no virtual time, but
+ * the format can attach a message's arrow only to a slice that has a length.
  */
 const endNs = 1000;
 

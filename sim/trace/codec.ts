@@ -101,7 +101,10 @@ function encodeCauses(trace: RecordedEvents): Uint8Array {
   return out.finish();
 }
 
-/** The largest argument for which a zigzag delta (twice the difference of two arguments) is still exact. */
+/**
+ * The largest event argument that can be encoded exactly. The file stores twice the difference of two
+ * arguments (a zigzag delta), and that must not exceed 2^53.
+ */
 const argumentMax = 2 ** 51;
 
 function encodeArguments(trace: RecordedEvents): Uint8Array[] {
@@ -270,7 +273,8 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
   const lanes = new Uint16Array(length);
   readNumbers(timeBytes, timesNs);
   readNumbers(causeBytes, causes);
-  // If every lane number fits in one byte, the varints are the lane numbers themselves.
+  // If every lane number is below 128, each varint is a single byte that equals the number, so copy the bytes
+  // directly.
   if (laneBytes.length === length) lanes.set(laneBytes);
   else readNumbers(laneBytes, lanes);
   let nowNs = 0;

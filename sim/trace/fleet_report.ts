@@ -8,7 +8,7 @@ export interface FleetReport {
   readonly name: string;
   readonly at: string;
   readonly jobs: { readonly waiting: number; readonly running: number };
-  /** The machines that finished a batch within the last hour. */
+  /** The machines that finished a batch of seeds within the last hour. */
   readonly machines: readonly { readonly name: string; readonly seedsPerHour: number }[];
   /**
    * The campaigns (runs of many seeds on one build). Continuous campaigns come first, then the most recent
@@ -17,7 +17,10 @@ export interface FleetReport {
   readonly campaigns: readonly CampaignRow[];
   /** The distinct failures found. Those that are still open come first. */
   readonly failures: readonly FleetFailure[];
-  /** For the most recent batches: how many runs reached each goal, and how often each failpoint fired. */
+  /**
+   * `goals` counts the runs that reached each coverage goal, and `failpoints` counts how often each failpoint
+   * fired. Both cover only the most recent batches of seeds.
+   */
   readonly goals: Readonly<Record<string, number>>;
   readonly failpoints: Readonly<Record<string, number>>;
 }
@@ -29,8 +32,8 @@ export interface CampaignRow {
   /** The error of the campaign's last failed job, or null. */
   readonly lastError: string | null;
   /**
-   * Whether this is a mutation campaign. If so, each "seed" is a mutant, and a failed one is a detected
-   * mutant.
+   * Whether this is a mutation testing campaign. If so, `seeds` and `done` count mutants, and `failed` counts
+   * the mutants that were detected.
    */
   readonly isMutants: boolean;
   /** The number of seeds to run, or null for a continuous campaign. */
@@ -42,7 +45,10 @@ export interface CampaignRow {
 export interface FleetFailure {
   readonly id: number;
   readonly message: string;
-  /** How many seeds failed this way. The remaining fields describe the first of them. */
+  /**
+   * How many seeds failed in this way. `build`, `reproduce`, `shrunk` and `trace` describe the first of those
+   * seeds.
+   */
   readonly seeds: number;
   readonly build: string;
   readonly reproduce: string;

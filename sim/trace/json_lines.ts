@@ -245,7 +245,8 @@ export function describeEvent(file: RunFile, index: number): string {
   const args = names.flatMap((name, position) => {
     const value = trace.arg(index, position);
     if (customType !== undefined && name === 'type') return `type=${customType}`;
-    // A custom message has none of Raft's fields, which lie between `type` and `bytes`.
+    // A message of a user-defined type has none of Raft's fields, so skip them. They are the arguments
+    // between `type` and `bytes`.
     if (customType !== undefined && position > names.indexOf('type') && position < names.indexOf('bytes'))
       return [];
     if (textArguments.has(name)) return `${name}=${printable(trace.text(index, position))}`;

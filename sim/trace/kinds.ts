@@ -74,8 +74,8 @@ export const kindSchemas = [
   // Client operations on the client's lane. `status` is an index into `statusNames`; `text` is JSON.
   schema('invoke', 'none', ['operation', 'process', 'operationKind', 'text']),
   schema('return', 'invoke', ['operation', 'status', 'revision', 'text']),
-  // The world's lane: faults (JSON), goals reached, violations (the property id) and the scenario's
-  // annotations.
+  // Events on lane 0, which belongs to the simulation as a whole. `text` holds a fault's JSON, a reached
+  // goal, a violated property's id, or a script's note.
   schema('fault', 'none', ['text']),
   schema('sometimes', 'none', ['text']),
   schema('violation', 'input', ['text']),

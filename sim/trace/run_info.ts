@@ -1,8 +1,8 @@
 /**
  * The header of every trace file: the inputs that determine a run, and its results. It is plain JSON.
  *
- * Validate a header from a file with `parseRunInfo`, because a replay allocates memory according to its
- * sizes.
+ * Validate a header from a file with `parseRunInfo`. A replay allocates memory according to the numbers in
+ * the header, such as the number of machines.
  */
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
@@ -20,8 +20,8 @@ export interface RunInfo {
   /** Every fault of the run, in order. A replay applies this schedule instead of running the nemesis. */
   readonly faultSchedule: readonly ScheduledFault[];
   /**
-   * Descriptions of service-specific faults, for tools that lack their definitions. Each key is a fault's
-   * JSON without `atNs`.
+   * Descriptions of the faults that a service defines itself, so that tools without that service's code can
+   * display them. Each key is a fault's JSON without `atNs`.
    */
   readonly faultDescriptions?: Readonly<Record<string, string>>;
   readonly lanes: readonly Lane[];
@@ -29,14 +29,18 @@ export interface RunInfo {
   readonly summary: RunSummary;
   /** The scenario's coverage goals, and whether this run reached each. */
   readonly sometimes: readonly { readonly goal: string; readonly reached: boolean }[];
-  /** For each key, a linearization of its client operations. Empty if none exists. */
+  /**
+   * For each key, the ids of its client operations in an order that is a valid linearization. Empty if no
+   * such order exists.
+   */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
   /**
    * The names of non-raft message types, numbered from `customMessageTypes.first`. Absent if there are none.
    */
   readonly messageTypes?: readonly string[];
   /**
-   * One warning for each call whose result the seed does not control. Such a call may cause nondeterminism.
+   * One warning for each call that the program made whose result the seed does not control. Such a call may
+   * make the run nondeterministic.
    */
   readonly unseededWarnings?: readonly string[];
   /**
@@ -56,10 +60,16 @@ export interface RunOptions {
   readonly spares?: number;
   /** The client operations that remain after shrinking. Absent if every client runs its whole script. */
   readonly load?: readonly ClientLoad[];
-  /** The limits that this run changed from their defaults. Absent if there are none. */
+  /**
+   * The knobs (tunable sizes and limits of a service) that this run changed from their defaults. Absent if
+   * there are none.
+   */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
-  /** The imported data directories that the first members started on. A replay needs the same directories. */
+  /**
+   * The real etcd data directories that were loaded onto the first members' disks before the run. A replay
+   * needs the same directories.
+   */
   readonly imported?: readonly ImportedRecord[];
   /** The scenario's file, unless the scenario is built in. A replay needs the same file. */
   readonly source?: ScenarioSource;
@@ -68,7 +78,10 @@ export interface RunOptions {
 /** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/knobs.ts. */
 export type Knobs = Readonly<Record<string, number>>;
 
-/** The operations of one client that a shrunk run keeps. A client without an entry runs its whole script. */
+/**
+ * The operations of one client that remain after shrinking. A client that has no `ClientLoad` runs its whole
+ * script.
+ */
 export interface ClientLoad {
   /** The client's number, starting at 1. */
   readonly client: number;
@@ -92,7 +105,7 @@ export interface KeptOperations {
 export interface ScenarioSource {
   /** The file name, without its directory. */
   readonly file: string;
-  /** The file's checksum, as 8 hex digits. It does not cover imported files. */
+  /** The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. */
   readonly crc32c: string;
 }
 
@@ -140,7 +153,10 @@ export interface DiskDamage {
   readonly safetyLostNs: number;
   /** Whether disk faults ever stopped so many members that no quorum remained. */
   readonly availabilityLost: boolean;
-  /** Violations of properties that are not guaranteed under this damage. */
+  /**
+   * Violations that do not fail the run, because the violated properties are not guaranteed under this much
+   * disk damage.
+   */
   readonly expected: readonly Violation[];
 }
 
@@ -173,7 +189,7 @@ export interface RunSummary {
   readonly crashes: number;
   /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
-  /** The site of each failpoint that ended a process. Absent if none did. */
+  /** The name of each failpoint (a crash point in the code) that ended a process. Absent if none did. */
   readonly firedFailpoints?: readonly string[];
 }
 

@@ -118,9 +118,10 @@ export class Trace {
   }
 
   /**
-   * Replaces this trace's columns with references to those of `other`, which saves memory for the viewer's
-   * keyframes. `other` must be a trace of the same run that is at least as long. Events that this trace adds
-   * later then overwrite shared rows with identical values.
+   * Makes this trace use the arrays of `other` instead of its own. This saves memory when several copies of
+   * one simulation are paused at different times, as in the viewer. `other` must be a trace of the same run
+   * that is at least as long. Events that this trace adds later then overwrite shared rows with identical
+   * values.
    */
   shareColumns(other: Trace): void {
     assert(
@@ -134,7 +135,10 @@ export class Trace {
     this.takeColumns(other, (column) => column);
   }
 
-  /** Copies the shared columns, so that this trace can diverge from the others. */
+  /**
+   * Undoes `shareColumns` by copying the arrays, so that this trace can diverge from the traces that share
+   * them.
+   */
   unshareColumns(): void {
     this.takeColumns(this, (column) => column.slice() as typeof column);
   }
@@ -268,8 +272,8 @@ export function hex32(value: number): string {
 }
 
 /**
- * Index of the first event in which two traces differ, found by binary search over their prefix digests; the
- * shorter one's length if it is a prefix of the other.
+ * Returns the index of the first event at which two traces differ, by binary search over their prefix
+ * digests. If one trace is a prefix of the other, returns the shorter length.
  */
 export function firstDifference(a: Trace, b: Trace): number {
   let same = 0;

@@ -7,7 +7,7 @@
  */
 import { nestingMax, decompressedBytesMin, decompressedRatioMax } from '../../core/limits.ts';
 
-/** The maximum decompressed size of a gzip stream of this size. */
+/** Returns the most bytes that a compressed stream of this size is allowed to expand to. */
 export function decompressedBytesMax(compressedBytes: number): number {
   return Math.max(decompressedBytesMin, compressedBytes * decompressedRatioMax);
 }

@@ -12,7 +12,10 @@ export interface Property {
   readonly guarantee: string;
 }
 
-/** A file of the user's code, named in the same way on every host. */
+/**
+ * A file of the user's code, identified without an absolute path so that its name is the same on every
+ * computer.
+ */
 export interface SourceFile {
   /** Relative to the nearest package.json (`src/worker.ts`), or to node_modules (`etcd3/lib/lock.js`). */
   readonly file: string;
@@ -28,7 +31,10 @@ export interface SourceLine extends SourceFile {
 
 /** Where the user's code failed. */
 export interface SourceLocation extends SourceLine {
-  /** Up to four calling lines, innermost first. They distinguish the uses of a helper or an error factory. */
+  /**
+   * Up to four calling lines, innermost first. They tell apart failures that are thrown from the same line,
+   * such as in a shared helper.
+   */
   readonly callers?: readonly SourceLine[];
 }
 
@@ -42,9 +48,11 @@ export interface Violation extends StructuredMessage {
   readonly location?: SourceLocation;
   /** The explanation, one message per line. */
   readonly details: readonly StructuredMessage[];
-  /** Ids of the client operations involved. The first is the one that cannot be explained. */
+  /**
+   * The ids of the client operations involved. The first is the operation whose result violates the property.
+   */
   readonly operations: readonly number[];
-  /** Ids of the trace events that show it. */
+  /** The indexes of the trace events that demonstrate the violation. */
   readonly evidence: readonly number[];
 }
 

@@ -3,11 +3,14 @@
 /** The IPv4 address of the machine with this number. */
 export const addressOf = (machine: number): string => `10.0.${machine >> 8}.${machine & 255}`;
 
-/** The name service of a world. Names are case-insensitive. */
+/** The name service of one simulation. Names are case-insensitive. */
 export class Dns {
   private readonly records = new Map<string, readonly number[]>();
 
-  /** Returns false, and changes nothing, if the name already belongs to other machines. */
+  /**
+   * Makes `name` resolve to these machines. Returns false, and changes nothing, if the name already belongs
+   * to other machines.
+   */
   register(name: string, machines: readonly number[]): boolean {
     const known = this.resolve(name);
     if (known.length > 0) return known.join() === machines.join();

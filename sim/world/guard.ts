@@ -1,7 +1,7 @@
 /**
- * The run-time determinism guard: during a run, calls that would read real time or entropy, or use the event
- * loop, throw. Types, lint and tidy catch such calls in this repository, but a user's scenario is checked
- * only here.
+ * The run-time determinism guard. During a run, it makes calls throw if they would read real time or entropy,
+ * or use the event loop. Static checks catch such calls in this repository's own code, but a user's scenario
+ * is checked only by this guard.
  */
 type Holder = Record<string, unknown>;
 

@@ -44,7 +44,10 @@ export const defaultLinks: LinkParameters = {
   reorderPer10k: 500,
 };
 
-/** How many delivered messages of each type a link keeps, so that a fault can deliver them again. */
+/**
+ * The number of recently delivered messages of each type that are kept per link, so that a fault can deliver
+ * them again.
+ */
 export const rememberedMessages = 8;
 
 /** The overrides of one directed link. Omitted parameters follow the shared `LinkParameters`. */
@@ -60,8 +63,9 @@ export interface LinkSettings extends Partial<LinkParameters> {
 }
 
 /**
- * The traffic class of everything except raft messages: requests, responses, watch streams and peer calls. A
- * raft message's class is its type.
+ * A message's traffic class lets a fault affect only some messages. A Raft message's class is its type
+ * number. This constant is the class of all other traffic, such as client requests, responses, watch streams
+ * and peer calls.
  */
 export const otherTraffic = 31;
 
@@ -86,7 +90,7 @@ interface SendOutcome {
   fate: 'deliver' | 'drop' | 'hold';
   reason: DropReason;
   deliverNs: number;
-  /** When a second copy arrives. */
+  /** When a duplicate of the message arrives, or -1 if there is none. */
   duplicateNs: number;
   /** Whether one of the message's bits flips in transit. */
   corrupt: boolean;
@@ -104,7 +108,8 @@ export class VirtualNetwork {
   private readonly names: (endpoint: number) => string;
   /** Whether any link has ever had a bandwidth limit. While false, senders can skip the lookup. */
   private everBandwidthLimited = false;
-  // All sends reuse one result object to avoid allocation. The caller must read it at once.
+  // All calls of `send` return this one object, to avoid allocation. The caller must read it before the next
+  // send.
   private readonly passage: SendOutcome = {
     fate: 'deliver',
     reason: 'loss',
@@ -203,7 +208,7 @@ export class VirtualNetwork {
     return passage;
   }
 
-  /** Picks which of a corrupted message's `bits` bits flips. */
+  /** Picks which bit of a corrupted message flips. `bits` is the message's length in bits. */
   corruptBit(from: number, to: number, bits: number): number {
     return this.link(from, to).corruptBit(bits);
   }
@@ -238,7 +243,7 @@ export class VirtualNetwork {
     return link.takeHeld({ traffic: allTraffic, first: Infinity });
   }
 
-  /** Returns the links that are partitioned or holding messages, as sorted [from, to] pairs. */
+  /** Returns the links that are partitioned or under a `hold` fault, as sorted [from, to] pairs. */
   disturbed(): [number, number][] {
     return this.linksThat((link) => link.disturbed);
   }
@@ -267,7 +272,7 @@ export class VirtualNetwork {
   }
 }
 
-/** A message that a link holds back. */
+/** A message that is waiting on a link because of a `hold` fault. */
 export interface HeldMessage {
   /** Sends the message as if it were sent now. */
   release(): void;
@@ -301,7 +306,7 @@ class Link {
   readonly random: RandomStream;
   partitionedTraffic: TrafficSet = 0;
   heldTraffic: TrafficSet = 0;
-  /** Nothing arrives before this time. */
+  /** No message that is sent on this link arrives before this time. A `clog` fault sets it. */
   cloggedUntilNs = 0;
   own: LinkOverrides | null = null;
   private lastDeliverNs = 0;

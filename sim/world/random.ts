@@ -42,7 +42,7 @@ export class RandomStream implements Random {
       );
     for (;;) {
       const word = this.generator.int32() >>> 0;
-      // Avoid `%`, which is a slow runtime call in V8 for numbers of this size.
+      // Compute the remainder without `%`, which is a slow runtime call in V8 for numbers of this size.
       const start = Math.floor(word / bound) * bound;
       if (start + bound <= twoTo32) return (word - start) >>> 0;
     }

@@ -47,7 +47,7 @@ export class ScriptError extends Error {
   override readonly name = 'ScriptError';
 }
 
-/** How many times a script may be resumed without simulated time passing. More than this means a livelock. */
+/** A script that is resumed this many times without virtual time passing is reported as a livelock. */
 const resumesWithoutDelayMax = 100_000;
 
 /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
@@ -65,7 +65,10 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
   return (yield { kind: 'until', condition, timeoutNs: nanoseconds(timeoutMs, 'until') }) as boolean;
 }
 
-/** Drives one script: returns each wait to the host, and resumes the script until it ends. */
+/**
+ * Runs one script step by step. Each step returns what the script waits for next, and the caller resumes the
+ * script when that wait is over.
+ */
 export class ScriptRunner {
   private readonly script: Script<unknown>;
   private waiting: ScriptWait | null = null;
@@ -100,8 +103,9 @@ export class ScriptRunner {
   }
 
   /**
-   * Handles a timer wake-up. Returns the same wait if its condition does not hold yet, and otherwise the next
-   * wait.
+   * Called when the script's timer fires. If the script waits for a condition that does not hold yet and has
+   * not timed out, returns that same wait. Otherwise resumes the script and returns its next wait, or null if
+   * it has ended.
    */
   wake(nowNs: number): ScriptWait | null {
     const waiting = this.waiting;
@@ -119,15 +123,16 @@ function livelockError(): ScriptError {
 }
 
 /**
- * Returns the delay in ns after which the host should call `wake`. A client's call is resumed by its response
- * instead.
+ * Returns the delay in ns after which `ScriptRunner.wake` should be called for a `sleep` or an `until`. Other
+ * waits, such as a client's request, are resumed by their response instead.
  */
 export function wakeDelayNs(wait: ScriptWait): number {
   return isSleep(wait) ? wait.ns : conditionPollMs * nsPerMs;
 }
 
 /**
- * If a script has created this many generators without starting them, it is reported as missing a `yield*`.
+ * A script that has more than this many generators created but not yet started is reported as missing a
+ * `yield*`.
  */
 const unstartedMax = 10;
 
@@ -137,7 +142,10 @@ const unstartedMax = 10;
  */
 const unstartedWaitsMax = 100;
 
-/** Tracks each generator that is created. Set only while a user's script is running. */
+/**
+ * Registers a newly created generator, so that a missing `yield*` can be detected. It is set only while a
+ * user's script is running.
+ */
 let trackScript: ((name: string, created: Script<unknown>) => Script<unknown>) | null = null;
 
 /**
@@ -192,16 +200,18 @@ export function watchCalls<Holder extends object>(
 }
 
 /**
- * Runs a user's script, and throws ScriptError if it forgets a `yield*`: such a call does nothing, so the run
- * would pass. `subject` is the script's argument, a client or a nemesis.
+ * Runs a user's script, and throws ScriptError if the script forgets a `yield*`. Such a call would do
+ * nothing, so the run could pass without testing anything. `subject` is the script's argument: a client or a
+ * nemesis.
  */
 export function* runUserScript<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
   rules?: CallRules,
 ): Script {
-  // Maps each generator that has not started to the script's wait count when it was created. The key is the
-  // error to throw for it, which is created at the call so that its stack trace has the right line.
+  // Has one entry for each generator that was created but has not started. The value is the number of times
+  // that the script had waited by then. The key is the error to throw for that generator, created in advance
+  // so that its stack trace points to the call.
   const unstarted = new Map<ScriptError, number>();
   let waits = 0;
   const last = (): ScriptError | undefined => [...unstarted.keys()].at(-1);

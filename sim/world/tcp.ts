@@ -22,7 +22,10 @@ export interface TcpAddress {
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT';
 
-/** Receives a socket's events, each in its own callback of the process. None arrives after `close`. */
+/**
+ * Receives a socket's events. Each is delivered in a separate callback of the owning process. No event
+ * arrives after the socket's `close`.
+ */
 export interface TcpHandler {
   /** Called when an outgoing connection is established. */
   onConnected?(): void;
@@ -40,7 +43,10 @@ export interface TcpSegment {
   readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset';
   readonly from: number;
   readonly to: number;
-  /** The sequence number within its direction, or -1 if the segment is handled out of order. */
+  /**
+   * The segment's sequence number within its direction of the connection. It is -1 for segments that are
+   * handled on arrival regardless of order: a connection request, and the reset after a power loss.
+   */
   readonly sequence: number;
   readonly bytes: Uint8Array;
   /** The trace event that caused the segment. */
@@ -48,8 +54,8 @@ export interface TcpSegment {
 }
 
 /**
- * Connects TCP to the scheduler and the trace. The returned numbers are trace event ids, and `sent` is the id
- * that `onSend` returned.
+ * Connects TCP to the scheduler and the trace. `onSend` and `onDeliver` return the id of the trace event that
+ * they record. A `sent` parameter is the id that `onSend` returned for that segment.
  */
 export interface TcpHost {
   readonly network: VirtualNetwork;
@@ -100,12 +106,15 @@ const retryNsMax = 120 * nsPerSecond;
 
 const keyOf = ({ machine, port }: TcpAddress): string => `${machine}:${port}`;
 
-/** The ports of all machines of a world. */
+/** The listening ports of all machines in one simulation. */
 export class TcpNetwork {
   readonly host: TcpHost;
   /** The active listeners, keyed by `machine:port`. */
   readonly bindings = new Map<string, Binding>();
-  /** Every address that has ever had a listener. `isLocal` is true if other machines could never reach it. */
+  /**
+   * Every address that has ever had a listener. `isLocal` is true if all of its listeners were bound to
+   * 127.0.0.1.
+   */
   readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
   private ephemeralCount = 0;
 
@@ -209,8 +218,8 @@ export class TcpSocket {
   private handler: TcpHandler | null = null;
   private peer: TcpSocket | null = null;
   /**
-   * A `closed` socket still retransmits its data and resets new data. A `dead` socket, whose machine lost
-   * power, does nothing.
+   * A `closed` socket was released by its process. It still retransmits its data, and answers new data with a
+   * reset. A `dead` socket sends nothing more, because its connection failed or its machine lost power.
    */
   private state: 'open' | 'closed' | 'dead' = 'open';
   private isShutDown = false;
@@ -242,7 +251,8 @@ export class TcpSocket {
   }
 
   /**
-   * The space that is left in the window. While it is negative, the writer should wait for `whenWritable`.
+   * The number of bytes that can still be written before the peer's receive window is full. While it is
+   * negative, the writer should wait for `whenWritable`.
    */
   get windowBytes(): number {
     return tcpWindowBytes - this.unconsumedBytes;
@@ -263,7 +273,10 @@ export class TcpSocket {
     this.wakeWriter();
   }
 
-  /** Reports that the process has read this many bytes, which frees the peer's window. */
+  /**
+   * Reports that the process has read this many of the received bytes, which lets the peer send that many
+   * more.
+   */
   consume(count: number): void {
     if (this.peer === null) return;
     this.peer.unconsumedBytes -= count;
@@ -332,7 +345,8 @@ export class TcpSocket {
     const enterLink = (wasHeld: boolean): void => {
       const passage = network.send(from, to, host.nowNs(), otherTraffic, segment.bytes.length);
       if (passage.fate === 'drop') return drop(passage.reason);
-      // A released segment passes even if the link continues to hold others.
+      // A segment that was held and then released is not held again, even if the link's `hold` fault is still
+      // active.
       if (passage.fate === 'hold' && !wasHeld)
         return network.hold(from, to, { release: () => enterLink(true), lose: () => drop('loss') });
       if (passage.corrupt) return drop('corrupt');

@@ -30,7 +30,7 @@ export class VirtualClock {
   /** How much faster than true time the clock runs, in parts per million. Negative means slower. */
   driftPpm = 0;
   frozen = false;
-  /** The sum of all wall-clock steps. */
+  /** The sum of all forward and backward jumps that were applied to the wall clock. */
   steppedNs = 0;
   private sinceWorldNs = 0;
   private sinceLocalNs = 0;
@@ -102,7 +102,7 @@ const heapArity = 4;
  */
 const faultSequenceStart = -(2 ** 52);
 
-/** An event in the queue. */
+/** An event that `Scheduler.takeOut` removed from the queue before it was due. */
 interface PendingEvent {
   readonly timeNs: number;
   readonly kind: number;
@@ -113,15 +113,18 @@ interface PendingEvent {
 }
 
 /**
- * The event queue, ordered by (time, sequence number) alone. It is a 4-ary heap of slot numbers over typed
- * arrays, which avoids an object per event and comparator calls. `next` loads the popped event into this
- * object's public fields.
+ * The event queue, ordered by (time, sequence number) alone. Event fields are stored in parallel typed
+ * arrays, and a 4-ary heap holds indexes into them. This avoids an object per event and comparator calls.
+ * `next` loads the popped event into this object's public fields.
  */
 export class Scheduler {
   nowNs = 0;
   processed = 0;
 
-  /** The fields of the current event. */
+  /**
+   * The fields of the event that `next` popped last. The meaning of `target`, `a`, `b` and `payload` depends
+   * on `kind`.
+   */
   kind = 0;
   target = 0;
   a = 0;

@@ -15,7 +15,7 @@ describePage('playing a run', (stage) => {
   /** Returns the playhead's x in pixels, or -1 if playback is stopped. */
   const playhead = (page: Page): Promise<number> =>
     page.evaluate(`Number(document.querySelector('line.playhead')?.getAttribute('x1') ?? -1)`);
-  const goesOn = async (page: Page): Promise<void> => {
+  const expectPlaying = async (page: Page): Promise<void> => {
     const before = await playhead(page);
     expect(before).toBeGreaterThanOrEqual(0);
     await page.waitForFunction(
@@ -27,7 +27,7 @@ describePage('playing a run', (stage) => {
     const { page, errors } = await open();
     await page.getByRole('button', { name: 'Play (Space)' }).click();
     await page.waitForSelector('line.playhead', { state: 'attached' });
-    await goesOn(page);
+    await expectPlaying(page);
     await page.waitForSelector('.inspector.has-selection');
     await page.locator('.stage').focus();
     await page.keyboard.press('Space');
@@ -79,7 +79,7 @@ describePage('playing a run', (stage) => {
     await page.evaluate(`window.places = new Set();
       new MutationObserver(() => places.add(document.querySelector('line.playhead')?.getAttribute('x1')))
         .observe(document.querySelector('svg.overlay'), { subtree: true, attributes: true })`);
-    await goesOn(page);
+    await expectPlaying(page);
     await page.waitForTimeout(1200);
     expect(await page.evaluate('places.size')).toBeLessThanOrEqual(5);
     expect(errors).toEqual([]);

@@ -3,7 +3,7 @@ import { fromText, toText } from '../../core/base/bytes.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clockAt, isAccurate } from '../../viz/model/faults.ts';
-import { prefixSum } from '../../viz/model/trace.ts';
+import { prefixHash } from '../../viz/model/trace.ts';
 import type { MemberInspection, RunSpec } from '../../viz/model/worker_protocol.ts';
 import { MemberInspector, stateAt } from '../../viz/worker/inspect_member.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
@@ -77,7 +77,7 @@ describe('a member’s state, read from a replay', () => {
     for (let atNs = second / 2; atNs <= 3 * second; atNs += second / 2) {
       run.runUntil(atNs);
       const look = stateAt(run, 1, atNs);
-      expect(look.sum).toBe(prefixSum(file.trace, look.events));
+      expect(look.sum).toBe(prefixHash(file.trace, look.events));
     }
     expect(run.close().info.digest).toBe(file.info.digest);
   });

@@ -1,7 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { inChinese } from './languages.ts';
-import { Finder, modelOf, parseQuery, tableCells, tableColumns, tableEvents } from './page_model.ts';
+import {
+  Finder,
+  inChinese,
+  modelOf,
+  parseQuery,
+  tableCells,
+  tableColumns,
+  tableEvents,
+} from './page_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
@@ -91,5 +98,6 @@ describe('the table of events', () => {
     ]);
     expect(tableColumns(-1).at(-1)).toBe('what happened');
     expect(tableCells(run, note, -1)).toHaveLength(5);
+    expect(inChinese(() => tableCells(run, drop, -1))).toHaveLength(tableColumns(-1).length);
   });
 });

@@ -56,7 +56,7 @@ function exampleSources() {
 
 /** Writes a reference page for each entry point of the package. Returns their sidebar entries. */
 async function buildReference() {
-  // TypeDoc is not installed until `install` has run.
+  // Import dynamically, because reference.mjs needs TypeDoc, which is not installed until `install` has run.
   const { writeReference } = await import('./reference.mjs');
   const entries = Object.entries(manifest.exports)
     .filter(([, { types }]) => types !== undefined)

@@ -5,13 +5,13 @@ import { Application, Converter, ReflectionKind } from 'typedoc';
 
 /**
  * Types that occur in public declarations but that callers never name, so the package does not export them.
- * TypeDoc reports an entry that is no longer needed.
+ * TypeDoc warns if an entry in this list is no longer needed.
  */
 const implementationTypes = [
-  // Generic types that compute a public type.
+  // Generic helper types from which public types are computed.
   ...['ActionIn', 'ActionOf', 'Branded', 'Comparison', 'FieldNames', 'Flat', 'ItemOf', 'NamedVia'],
   ...['OperationsOf', 'OwnClientOf', 'StateOf', 'Tagged', 'ValueOf', 'WithOptionals'],
-  // The tables that they compute it from.
+  // The lookup tables that those helper types read.
   ...['CallKind', 'calls', 'KnownFaults', 'RequestBodies', 'ResponseBodies'],
   // The values that scripts yield to the scheduler. Callers only pass them on with `yield*`.
   ...['HostWait', 'KeeperId', 'Sleep', 'Until', 'WatchId'],
@@ -61,9 +61,9 @@ export async function writeReference(pages, entries) {
     groupOrder: ['Functions', 'Variables', 'Interfaces', '*'],
     validation: { notExported: true, notDocumented: true, invalidLink: true },
     intentionallyNotExported: implementationTypes,
-    // The constraint of a type parameter cannot have a docstring.
+    // This name refers to the constraint of a type parameter, which cannot have a docstring.
     intentionallyNotDocumented: ['detcd.script.Make'],
-    // `checkProperties` covers properties.
+    // 'Property' is left out of this list, because `checkProperties` below requires docstrings on properties.
     requiredToBeDocumented: [
       'Function',
       'Variable',
@@ -79,7 +79,8 @@ export async function writeReference(pages, entries) {
   typedoc.converter.on(Converter.EVENT_END, ({ project }) => omitImplementationDetails(project));
   const project = await typedoc.convert();
   if (project === undefined) return false;
-  // TypeDoc validates only the project's own package, and would take that to be tools/site.
+  // TypeDoc validates only declarations from the package that it is documenting. Name that package
+  // explicitly, or TypeDoc would assume that it is tools/site.
   project.packageName = 'detcd';
   typedoc.validate(project);
   checkProperties(project, typedoc.logger);
@@ -88,8 +89,10 @@ export async function writeReference(pages, entries) {
 }
 
 /**
- * Returns the name and file of each client recipe that an entry point exports. The exports are wrappers of
- * type `typeof original` (sim/services/etcd/recipes.ts), so the reference documents the originals.
+ * Returns the name and declaration file of each etcd client recipe (a lock, an election and so on) that an
+ * entry point exports. Those exports are wrappers that are declared only as `typeof original` (see
+ * sim/services/etcd/recipes.ts). The reference therefore documents the originals, whose declarations have the
+ * full signatures.
  */
 function recipesOf(types) {
   const wrappers = /^export \* from '(.*\/recipes)\.ts'/m.exec(readFileSync(types, 'utf8'))?.[1];
@@ -103,8 +106,8 @@ function recipesOf(types) {
 }
 
 /**
- * Omits `this` parameters, which callers do not pass, and the names of internal base types. A type's page
- * lists the members that it inherits, and they must be documented like its own.
+ * Removes two things from the reference: `this` parameters, which callers do not pass, and the names of
+ * internal base types. Members inherited from an internal base type are then listed as the public type's own.
  */
 function omitImplementationDetails(project) {
   const isPublic = (type) => type.reflection !== undefined || type.name === 'Error';
@@ -126,7 +129,8 @@ function omitImplementationDetails(project) {
 function checkProperties(project, logger) {
   for (const property of project.getReflectionsByKind(ReflectionKind.Property)) {
     if (!property.parent.kindOf(ReflectionKind.ClassOrInterface)) continue;
-    // The fields of etcd's own messages are generated from schemas, and mean what etcd's rpc.proto says.
+    // Skip the fields of etcd's API messages. They are generated from schemas, and etcd's rpc.proto documents
+    // them.
     if (project.getSymbolIdFromReflection(property)?.packagePath.includes('/core/api/')) continue;
     const signatures = property.type?.declaration?.signatures ?? [];
     if (![property, ...signatures].some((each) => each.hasComment()))

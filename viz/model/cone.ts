@@ -58,12 +58,12 @@ interface Walker {
   disk: Disk;
   /**
    * While the process is down: the event on which its next incarnation will causally depend, or -1 for none.
-   * While the process is running: `goesOn` (-2).
+   * While the process is running: `stillRunning` (-2).
    */
   next: number;
 }
 
-const goesOn = -2;
+const stillRunning = -2;
 
 class Walk {
   readonly lifeOfEvent: Int32Array;
@@ -91,9 +91,9 @@ class Walk {
         continue;
       }
       const walker = this.walkers.get(lane) ?? this.newWalker(lane, event);
-      if (kind === Kind.boot && walker.next !== goesOn) {
+      if (kind === Kind.boot && walker.next !== stillRunning) {
         walker.life = this.begin(lane, event, walker.next);
-        walker.next = goesOn;
+        walker.next = stillRunning;
       }
       this.lifeOfEvent[event] = walker.life;
       this.disk(walker, event, kind);
@@ -108,7 +108,7 @@ class Walk {
 
   private newWalker(lane: number, event: number): Walker {
     const disk: Disk = { written: -1, durable: -1, files: new Map(), syncing: new Map() };
-    const walker: Walker = { life: this.begin(lane, event, -1), disk, next: goesOn };
+    const walker: Walker = { life: this.begin(lane, event, -1), disk, next: stillRunning };
     this.walkers.set(lane, walker);
     return walker;
   }
@@ -167,7 +167,7 @@ class Walk {
   private wipe(walker: Walker): void {
     walker.disk.written = -1;
     walker.disk.durable = -1;
-    if (walker.next !== goesOn) walker.next = -1;
+    if (walker.next !== stillRunning) walker.next = -1;
   }
 
   private swapDisks(event: number): void {
@@ -177,7 +177,7 @@ class Walk {
     const [a, b] = members.map((member) => this.walkers.get(this.memberLanes[member - 1] ?? -1));
     if (a === undefined || b === undefined) return;
     [a.disk, b.disk] = [b.disk, a.disk];
-    for (const walker of [a, b]) if (walker.next !== goesOn) walker.next = walker.disk.durable;
+    for (const walker of [a, b]) if (walker.next !== stillRunning) walker.next = walker.disk.durable;
   }
 }
 

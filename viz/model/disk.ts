@@ -22,7 +22,7 @@ export interface SyncSpan {
   /** When the sync completed, a crash interrupted it, or the run ended. */
   readonly doneNs: number;
   readonly startEvent: number;
-  /** -1 if the sync never completed. */
+  /** The trace event at which the sync completed, or -1 if it never did. */
   readonly doneEvent: number;
   readonly file: number;
   readonly failed: boolean;
@@ -106,7 +106,8 @@ class LaneDisk {
     while (at < this.open && openEvents[at] !== start) at++;
     if (at === this.open) return;
     this.finish(at, this.trace.timesNs[event] as number, event, failed);
-    // Preserve the order, so that syncs interrupted by a crash are listed by start time.
+    // Remove the finished sync without reordering the others, so that syncs interrupted by a crash are listed
+    // by start time.
     for (this.open--; at < this.open; at++) {
       openEvents[at] = openEvents[at + 1] as number;
       openWrites[at] = openWrites[at + 1] as number;
@@ -119,7 +120,7 @@ class LaneDisk {
     this.firstWrites.clear();
   }
 
-  /** Ends all running syncs at `atNs` and returns the result. */
+  /** Ends all running syncs at `atNs`, and returns every sync of this disk. */
   close(atNs: number): LaneSyncs {
     this.cutOff(atNs);
     return this.syncs;
@@ -170,18 +171,20 @@ export interface FileState {
   readonly path: string;
   /** The file's size, as far as the trace shows. */
   readonly bytes: number;
-  /** Bytes written and not covered by a completed sync: a crash now may lose them. */
+  /**
+   * The number of bytes written but not yet covered by a completed sync. A crash at this point may lose them.
+   */
   readonly cachedBytes: number;
   /** The part of `cachedBytes` that a running sync covers. */
   readonly syncingBytes: number;
 }
 
 interface DiskState {
-  /** Sorted by path. */
+  /** The disk's files, sorted by path. */
   readonly files: readonly FileState[];
   /** The number of syncs so far that reported success without persisting the data. */
   readonly lyingSyncs: number;
-  /** Renames and removals that no directory sync has made durable. */
+  /** Descriptions of the renames and removals that no directory sync has made durable yet. */
   readonly looseNames: readonly string[];
 }
 
@@ -216,7 +219,10 @@ export function diskStateAt(model: RunOfDisks, lane: number, event: number): Dis
   return replay.finish();
 }
 
-/** Follows disk swaps backwards, and returns the machines that this disk has been in, oldest first. */
+/**
+ * Returns the machines that have held the disk which is in machine `lane` at `event`, oldest first. There is
+ * more than one only if a disk swap fault moved the disk.
+ */
 function staysOf(model: RunOfDisks, lane: number, event: number): Stay[] {
   const stays: Stay[] = [];
   let at = lane;
@@ -417,7 +423,10 @@ export function raftLogAt(
   return found;
 }
 
-/** An append becomes durable when a WAL sync that started after it succeeds. */
+/**
+ * Returns how durable the entries of the event `append` are right after `event`. They become durable when a
+ * WAL sync that started after the append succeeds.
+ */
 function durabilityAt(model: RunOfLogs, lane: number, append: number, event: number): Durability {
   const syncs = model.syncs.get(lane);
   if (syncs === undefined) return 'cached';

@@ -20,7 +20,10 @@ export function flagEvents(trace: TraceView): Int32Array {
   );
 }
 
-/** Appends the recovery phase's `heal`, which is in the trace but not in the fault schedule. */
+/**
+ * Returns the fault schedule plus the `heal` that starts the recovery phase. That `heal` is recorded in the
+ * trace, but not in the schedule.
+ */
 export function withRecovery(
   schedule: readonly ScheduledFault[],
   trace: TraceView,
@@ -70,7 +73,8 @@ export function cutSpans(
   };
   faultSchedule.forEach((fault, i) => {
     if (!changeLinks(links, fault, members)) return;
-    // The two directions of a partition are separate faults with the same time.
+    // The two directions of a partition are separate faults with the same time, so apply all of them before
+    // describing the result.
     const next = faultSchedule[i + 1];
     if (next !== undefined && next.atNs === fault.atNs && isLinkKind(next.kind)) return;
     const described = describe(links, members, nameOf);
@@ -97,7 +101,7 @@ function changeLinks(links: Map<number, LinkState>, change: ScheduledFault, memb
     return true;
   }
   if (change.kind !== 'partition' && change.kind !== 'hold' && change.kind !== 'release') return false;
-  // A fault that affects only some message types gets a flag, but is not a partition.
+  // A fault that affects only some message types is shown as a flag, but is not drawn as a partition.
   if (change.kind !== 'release' && change.only !== undefined) return false;
   for (const from of change.from) {
     for (const to of change.to) {
@@ -195,7 +199,10 @@ interface ClockState {
   /** The clock's drift in parts per million. Positive means fast. */
   readonly driftPpm: number;
   readonly frozen: boolean;
-  /** The sum of all steps applied to the wall clock, in addition to the offset. Positive means forward. */
+  /**
+   * The sum of all jumps that faults applied to the wall clock. It adds to `offsetNs`. Positive means
+   * forward.
+   */
   readonly steppedNs: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Builds the labelled flags of the fault lane. This runs on the main thread, so that the load worker does not
- * have to bundle every fault type's descriptions.
+ * Builds the labelled flags of the timeline's fault lane. This runs on the main thread, so that the web
+ * worker that loads traces does not have to bundle every fault type's descriptions.
  */
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';

@@ -2,7 +2,8 @@
 import type { Lane } from '../../sim/base/lane.ts';
 
 /**
- * Whether the lane is a machine of any service. Machines have the ids from 1, and the clients follow them.
+ * Whether the lane is a machine, whatever service it runs. Machine lanes are numbered from 1, and client
+ * lanes follow them.
  */
 export function isMachine({ kind }: Lane): boolean {
   return kind === 'member' || kind === 'machine';

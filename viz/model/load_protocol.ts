@@ -1,5 +1,6 @@
 /**
- * The protocol between the viewer and its load worker, and helpers for reading a trace file on either thread.
+ * The protocol between the viewer and the load worker, the web worker that parses trace files. Also has
+ * helpers for reading a trace file on either thread.
  */
 import { decompressedBytesMax } from '../../sim/trace/untrusted_input.ts';
 import type { RunColumns } from './run_model.ts';
@@ -67,8 +68,8 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
   const pieces: Uint8Array[] = [];
   const { readable, writable } = new DecompressionStream(format);
   const [reader, writer] = [readable.getReader(), writable.getWriter()];
-  // Write in slices, or the whole input would be decompressed before the size check. Write errors also reach
-  // the reader.
+  // Write in slices, or the whole input would be decompressed before the size check. Write errors can be
+  // ignored here, because the reader reports them too.
   for (let at = 0; at < packed.length; at += sliceBytes)
     writer.write(packed.slice(at, at + sliceBytes)).catch(() => undefined);
   writer.close().catch(() => undefined);

@@ -90,7 +90,10 @@ class LifeBuilder {
   }
 }
 
-/** Roles and gaps of every lane that has any, by lane id. */
+/**
+ * Returns each machine's history by lane id: its roles over time, and the periods in which it was down or
+ * paused.
+ */
 export function memberLives(trace: TraceView, endOfRunNs: number): ReadonlyMap<number, MemberLife> {
   const builders = new Map<number, LifeBuilder>();
   const { kinds, lanes, timesNs } = trace;

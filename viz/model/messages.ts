@@ -71,7 +71,10 @@ const responseType = 41;
 const clientRequest = messageType('request', translatable('client request'), 'client');
 const clientResponse = messageType('response', translatable('client response'), 'client', true);
 
-/** Looks up a message type. `own` lists a custom service's type names (`RunInfo.messageTypes`). */
+/**
+ * Looks up a message type by number. `own` lists the message type names that a user-defined service
+ * registered (`RunInfo.messageTypes`).
+ */
 export function typeOf(number: number, own: readonly string[] = []): MessageType {
   if (number === requestType) return clientRequest;
   if (number === responseType) return clientResponse;
@@ -82,7 +85,10 @@ export function typeOf(number: number, own: readonly string[] = []): MessageType
 
 export const Outcome = { delivered: 0, dropped: 1, inFlight: 2 } as const;
 
-/** One row per message, in send order. A duplicate has its own row, right after the original. */
+/**
+ * All messages of a run, stored in columns with one row per message, in send order. A duplicate delivery has
+ * its own row, right after the original.
+ */
 export interface MessageTable {
   readonly length: number;
   readonly sentNs: Float64Array;
@@ -221,8 +227,8 @@ function typicalFlight(table: Filling): number {
 }
 
 /**
- * Returns the time at which a message's arrow ends. A message dropped at once gets a minimum length, to be
- * visible.
+ * Returns the time at which a message's arrow ends. The arrow of a dropped message lasts at least half the
+ * median latency, so that it is visible even if the message was dropped as it was sent.
  */
 export function visibleEndNs(table: MessageTable, row: number): number {
   const endNs = table.endNs[row] as number;
@@ -254,7 +260,10 @@ export function messagesTouching(
   return rows;
 }
 
-/** Time indexes of a lane's sent and received messages, for the density view. */
+/**
+ * The times of a lane's sent and received messages. They are used for the traffic histograms that replace
+ * individual arrows when the user zooms out.
+ */
 export interface LaneTraffic {
   /** The times of the sent messages, indexed by message group (see `Group`). */
   readonly sent: readonly TimeIndex[];
@@ -297,7 +306,7 @@ export function trafficByLane(messages: MessageTable, eventTimesNs: Float64Array
 export interface LinkTraffic {
   readonly from: number;
   readonly to: number;
-  /** Message rows, in send order. */
+  /** The messages, as row indexes into the `MessageTable`, in send order. */
   readonly rows: readonly number[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Parses the notes that workloads record. The trace has them on the fault lane, and this module assigns each
- * to its client's lane. drawing/operations.ts draws them.
+ * Parses the notes that workloads record. The trace stores all notes on the fault lane, so this module works
+ * out which client's lane should show each one. drawing/operations.ts draws them.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/base/lane.ts';
@@ -17,7 +17,10 @@ interface ClientNote {
 
 const shape = /^(c\d+) ([\w-]+) ([[{"].*|true|false|null|-?[\d.]+)$/s;
 
-/** Parses a client's note. Returns null for other notes, such as the nemesis's. */
+/**
+ * Parses the text of a note that a client recorded. Returns null for other notes, such as those of the
+ * nemesis.
+ */
 export function clientNote(text: string): ClientNote | null {
   const [, client, topic, json] = shape.exec(text) ?? [];
   if (client === undefined || topic === undefined || json === undefined) return null;
@@ -63,7 +66,10 @@ export function describeNote({ client, topic, data }: ClientNote): string {
   return t`${client} notes: ${topic.replaceAll('-', ' ')}${details}`;
 }
 
-/** Yields the informative fields of a note, outer fields first. */
+/**
+ * Yields a note's fields as display text, outer fields first. It skips `omittedFields` and fields that are
+ * false or null.
+ */
 function* valuesOf(data: unknown): Generator<string, void> {
   if (data === null) return;
   if (typeof data !== 'object') return yield JSON.stringify(data).slice(0, textMax);

@@ -20,7 +20,7 @@ export interface OperationPath {
   readonly operation: number;
   /** The events on the path, in trace order. */
   readonly events: readonly PathEvent[];
-  /** Rows in the message table. */
+  /** The messages on the path, as row indexes into the `MessageTable`. */
   readonly messages: readonly number[];
 }
 
@@ -39,9 +39,9 @@ function number(name: string): number {
 }
 
 /**
- * Follows causes forward from the invocation: the request, the proposal, each member's append and fsync, and
- * the acknowledgements or the ReadIndex round. The search continues past an acknowledgement only if it
- * triggered the client's response.
+ * Collects an operation's path by following effects forward from its invocation: the request, the proposal,
+ * each member's append and fsync, and the acknowledgements or the ReadIndex round. The effects of an
+ * acknowledgement are followed only if it triggered the client's response.
  */
 export function operationPath(model: RunModel, operation: Operation): OperationPath {
   const { effects, messages } = model;
@@ -58,8 +58,8 @@ export function operationPath(model: RunModel, operation: Operation): OperationP
     if (isAck(model, event) && !responseChain.has(event)) continue;
     for (const effect of effects.of(event)) if (isOnPath(model, effect, responseChain)) queue.push(effect);
   }
-  // The events that triggered the response may stem from another operation, because one append can cover
-  // many.
+  // Also add the chain of events that triggered the response. The forward search can miss them, because one
+  // append can cover many operations and then has another operation as its cause.
   for (const event of responseChain) {
     const row = messages.rowOfEvent[event] ?? -1;
     if (row >= 0) rows.add(row);
@@ -86,8 +86,8 @@ function ancestorsOfResponse({ trace }: RunModel, operation: Operation): Readonl
 }
 
 /**
- * Whether an event belongs to the operation's path. One input can also have unrelated effects, such as other
- * appends, commit index updates and log lines, and those are excluded.
+ * Whether an effect of an event on the operation's path also belongs to the path. Disk writes, log lines,
+ * returns and the effects of acknowledgements are excluded, unless they led to the response.
  */
 function isOnPath({ trace }: RunModel, event: number, responseChain: ReadonlySet<number>): boolean {
   const kind = trace.kinds[event] as number;
@@ -125,7 +125,7 @@ function stepOf({ trace }: RunModel, event: number): PathStep | null {
   }
 }
 
-/** Adds the events at which each member committed and applied the entry. */
+/** Adds the events at which each member committed and applied the operation's log entry. */
 function addProgress({ trace, progress, lives }: RunModel, found: Map<number, PathStep>): void {
   const append = Math.min(...[...found].flatMap(([event, step]) => (step === 'append' ? [event] : [])));
   if (append === Infinity) return;

@@ -45,9 +45,12 @@ export interface Operation {
   readonly status: number;
   /** The violation that blames this operation, if any. */
   readonly illegal: Violation | null;
-  /** The linearization point, or -1 if there is none. */
+  /** The virtual time at which to draw the operation's linearization point, or -1 if it has none. */
   readonly placeNs: number;
-  /** The position in its key's linearization order, from 1, or 0 if it has none. */
+  /**
+   * The operation's position in the linearization order of its key, counted from 1, or 0 if it has none.
+   * `orderOf` is the length of that order.
+   */
   readonly order: number;
   readonly orderOf: number;
 }
@@ -60,7 +63,7 @@ const returnOperation = argument('return', 'operation');
 const returnStatus = argument('return', 'status');
 const returnText = argument('return', 'text');
 
-/** All operations in the order of their invocation, by row. */
+/** All operations of a run, stored in columns with one row per operation, in invocation order. */
 export interface OperationColumns {
   readonly ids: Int32Array;
   readonly lanes: Uint16Array;
@@ -237,11 +240,11 @@ export function isWrite(operation: Pick<Operation, 'kind'>): boolean {
   return operation.kind !== 1;
 }
 
-/** The linearization points, by row. */
+/** The linearization points of all operations, indexed by row of `OperationColumns`. */
 interface LinearizationPoints {
   /** The virtual time of each operation's linearization point, or -1 if it has none. */
   readonly atNs: Float64Array;
-  /** The position in the key's order, from 1, or 0 for none. */
+  /** Each operation's position in the linearization order of its key, counted from 1, or 0 if it has none. */
   readonly order: Int32Array;
   readonly of: Int32Array;
 }
@@ -299,8 +302,8 @@ function placeOrder(
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Parses an operation's JSON. A primitive or invalid JSON is returned as `{ value }`, because traces are
- * untrusted.
+ * Parses the JSON of an operation's request or response. A primitive is returned as `{ value }`. So is text
+ * that is not valid JSON, which an untrusted trace may contain.
  */
 export function fieldsOf(text: string): Fields {
   if (text === '') return {};
@@ -333,8 +336,8 @@ export function isSuccessfulGet({ method, status }: Operation): boolean {
 const keyFirst = '{"key":"';
 
 /**
- * Extracts the key from an operation's JSON, or returns null. Search calls this often, so the common case
- * avoids parsing.
+ * Extracts the key from an operation's JSON, or returns null. The viewer's search bar calls this for many
+ * events, so the common case avoids parsing.
  */
 export function keyIn(text: string): string | null {
   if (text.startsWith(keyFirst)) {
@@ -425,7 +428,10 @@ export interface KeyTrack {
 const keysMax = 24;
 const tracksMax = 6;
 
-/** Returns the tracks of each key, with keys sorted by name. Each operation is on exactly one track. */
+/**
+ * Returns the tracks of the `keysMax` busiest keys, with keys sorted by name. Each operation on those keys is
+ * on exactly one track.
+ */
 export function keyTracks(table: OperationTable): readonly KeyTrack[] {
   const rowsOfKey = new Map<string, number[]>();
   for (let row = 0; row < table.length; row++) {
@@ -440,7 +446,10 @@ export function keyTracks(table: OperationTable): readonly KeyTrack[] {
   return shown.flatMap(([key, rows]) => pack(table, key, rows));
 }
 
-/** Assigns each operation to the first track that is free when it starts. */
+/**
+ * Distributes operations over tracks (horizontal lines). Each goes on the first track that is free when it
+ * starts, or on the last track if all `tracksMax` are busy.
+ */
 export function pack({ columns }: OperationTable, key: string, rows: readonly number[]): KeyTrack[] {
   const { startNs, endNs } = columns;
   const tracks: { rows: number[]; freeNs: number }[] = [];

@@ -20,12 +20,15 @@ export const rareSorts = [
 ] as const;
 export type RareSort = (typeof rareSorts)[number];
 
-/** A time index per category. Its `refs` are trace events. */
+/**
+ * For each category of rare event, its events sorted by time. The `refs` of each index are trace event
+ * indexes.
+ */
 export type RareEvents = Readonly<Record<RareSort, TimeIndex>>;
 
 const roleArg = argument('role', 'role');
 
-/** Returns the rare events by lane id. The key -1 holds those of all lanes. */
+/** Returns the rare events by lane id. The entry with the key -1 combines all lanes. */
 export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMap<number, RareEvents> {
   const byLane = new Map<number, Record<RareSort, TimeIndexBuilder>>();
   const buildersOf = (lane: number): Record<RareSort, TimeIndexBuilder> => {
@@ -100,7 +103,9 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.send:
       return messages.groups[messages.rowOfEvent[event] as number] === Group.vote ? 'vote' : 'snapshot';
     default:
-      throw new Error(`event kind ${trace.kinds[event]} is not one of the infrequent kinds that the viewer indexes`);
+      throw new Error(
+        `event kind ${trace.kinds[event]} is not one of the infrequent kinds that the viewer indexes`,
+      );
   }
 }
 

@@ -8,7 +8,7 @@ import { modelOfColumns, type RunColumns, type RunModel } from './run_model.ts';
 import { translated, translatedMessage } from './text.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-/** A worker that was started ahead of time and is still unused. */
+/** A load worker that `prepareReading` started ahead of time, or null if there is no unused one. */
 let idle: Worker | null = null;
 
 /**
@@ -22,9 +22,9 @@ export function prepareReading(): void {
 /**
  * Reads a trace file, gzipped or not. Throws an Error with a user-facing message.
  *
- * If `refuse` is given, the run of a large file is returned before its checksums and digest are verified,
- * because verification is a fifth of the work. If verification later fails, `refuse` is called with the
- * reason.
+ * If `refuse` is given and the file is large, the model is returned before the file's checksums and digest
+ * are verified, because verification is a fifth of the work. If verification later fails, `refuse` is called
+ * with the reason.
  */
 export async function readRunFile(
   bytes: Uint8Array,
@@ -32,7 +32,8 @@ export async function readRunFile(
   refuse?: (reason: string) => void,
 ): Promise<RunModel> {
   const model = modelOfColumns((await inWorker(bytes, progress, refuse)) ?? (await onPage(bytes, progress)));
-  // Yield between receiving the columns and building the DOM, to avoid one long task.
+  // Let the browser paint before the caller builds the page. Otherwise receiving the data and building the
+  // DOM would form one long task.
   await yieldToBrowser();
   return model;
 }
@@ -72,7 +73,8 @@ function inWorker(
       else reject(new MessageError(data.error));
     });
     worker.addEventListener('error', () => resolve(null));
-    // Copy the bytes instead of transferring them: the fallback needs them if the worker fails.
+    // Copy the bytes instead of transferring them. If the worker fails, the main thread needs them to parse
+    // the file itself.
     worker.postMessage({ bytes, mayVerifyLate: refuse !== undefined } satisfies LoadRequest, []);
   });
 }

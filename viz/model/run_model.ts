@@ -29,7 +29,10 @@ export interface RunColumns {
   readonly operations: OperationColumns;
   /** The events that have a flag on the fault lane. */
   readonly flagged: Int32Array;
-  /** The notes recorded by clients, and the log lines of machines that have no Raft role, by lane id. */
+  /**
+   * The notes and log lines to draw on each lane, by lane id. They come from clients, and from machines that
+   * have no Raft role.
+   */
   readonly notes: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;

@@ -120,8 +120,8 @@ const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
 let inside: WorkerClass | undefined;
 
 /**
- * Returns the embedded simulator, if any. It runs as a classic script, because browsers block module workers
- * on file://.
+ * Returns a worker class for the simulator code that is embedded in an exported standalone page, or undefined
+ * if there is none. The code runs as a classic script, because browsers block module workers on file://.
  */
 function workerInside(): WorkerClass | undefined {
   const code = embeddedBytes(document, simulatorId);

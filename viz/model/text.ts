@@ -56,12 +56,16 @@ export function translated(english: string): string {
   return typeof message === 'string' ? message : english;
 }
 
-/** Renders a message in the current language. Without a translation, the whole message stays English. */
+/**
+ * Renders a structured message from the simulator in the current language. If it has no translation, the
+ * whole message stays English, including nested messages.
+ */
 export function translatedMessage(structured: StructuredMessage | undefined): string {
   if (structured === undefined) return '';
   const { messageId, fields, message } = structured;
   const { byId = {} } = currentLanguage;
-  // Ids come from untrusted trace files, so `constructor` must not match.
+  // Use `hasOwn`, because ids come from untrusted trace files and could name an inherited property such as
+  // `constructor`.
   const translation = Object.hasOwn(byId, messageId) ? byId[messageId] : undefined;
   if (typeof translation !== 'function') return translation ?? message;
   const rendered = Object.entries(fields).map(

@@ -25,7 +25,7 @@ export interface TraceView {
    * arguments.
    */
   arg(index: number, position: number): number;
-  /** Returns the string that an argument refers to, or ''. */
+  /** Returns the string that an event's argument refers to in the string table, or '' if there is none. */
   text(index: number, position: number): string;
 }
 
@@ -78,7 +78,10 @@ export class ColumnTrace implements TraceView {
     return /\P{ASCII}/u.test(text) ? utf8.decode(textBytes.subarray(start, end)) : text;
   }
 
-  /** The string table decoded as Latin-1, so that its offsets equal those of `textBytes`. */
+  /**
+   * The whole string table decoded as Latin-1. That gives one character per byte, so string offsets equal the
+   * byte offsets in `textBytes`.
+   */
   get textLetters(): string {
     return (this.letters ??= new TextDecoder('latin1').decode(this.columns.textBytes));
   }
@@ -142,8 +145,8 @@ export function byKindOf(trace: TraceView): Groups {
 }
 
 /**
- * Merges two sorted event lists. Returns `other` itself if `one` is empty, because allocation dominates load
- * time.
+ * Merges two sorted event lists. If `one` is empty, it returns `other` without copying, because allocation
+ * dominates load time.
  */
 export function merged(one: Int32Array, other: Int32Array): Int32Array {
   if (one.length === 0) return other;
@@ -207,7 +210,10 @@ export function highestOf(numbers: ArrayLike<number>): number {
 /** Entries sorted by time, so that binary search can count or find those in any time range. */
 export interface TimeIndex {
   readonly timesNs: Float64Array;
-  /** What each entry refers to: a trace event or a message row, in the same order. */
+  /**
+   * For each entry of `timesNs`, what it refers to: the index of a trace event, or a row of the message
+   * table.
+   */
   readonly refs: Int32Array;
 }
 
@@ -327,7 +333,7 @@ export class Effects {
  * Hashes the kinds, lanes and times of the first `length` events. The viewer uses this to verify that a
  * replay in the worker matches the displayed run, without sending the trace.
  */
-export function prefixSum(trace: Pick<TraceView, 'kinds' | 'lanes' | 'timesNs'>, length: number): number {
+export function prefixHash(trace: Pick<TraceView, 'kinds' | 'lanes' | 'timesNs'>, length: number): number {
   const { kinds, lanes, timesNs } = trace;
   let sum = 0x811c9dc5;
   for (let i = 0; i < length; i++) {

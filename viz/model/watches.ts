@@ -1,6 +1,6 @@
 /**
  * Derives what each watch received, and detects gaps, duplicates and out-of-order events. The trace does not
- * record the store's changes, so each watch is compared with the union of all watches' events.
+ * record the store's changes, so a gap is detected only if some other watch received the missing change.
  * drawing/watches.ts draws the result.
  */
 import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
@@ -15,8 +15,8 @@ interface WatchPoint {
   readonly event: number;
   readonly atNs: number;
   /**
-   * The revision of the last event in the response. For a response without events, the revision that it
-   * reported.
+   * The revision of the last event in the response. For a response without events, it is the revision that
+   * the response reported. At the end of a watch, it is the last revision received.
    */
   readonly revision: number;
   readonly kind: 'events' | 'progress' | 'opened' | 'resumed' | 'end';

@@ -4,7 +4,7 @@ import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
-/** The inputs that determine a run, given a build. */
+/** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
   readonly scenario: string;
   /** The seed, as a decimal integer in a string. */
@@ -46,7 +46,7 @@ interface CatalogueRequest {
  */
 export interface NearestRequest {
   readonly type: 'nearest';
-  /** The time of the first violation. Later faults cannot have caused it. */
+  /** The virtual time of the first violation. Faults injected after that time cannot have caused it. */
   readonly brokenNs: number;
   readonly spec: RunSpec & { readonly faultSchedule: readonly ScheduledFault[] };
 }
@@ -57,7 +57,7 @@ export interface NearestRequest {
  */
 export type ForkRest = 'recorded' | 'nothing' | 'nemesis';
 
-/** The point at which a live run diverges from its parent. */
+/** The point at which a fork diverges from the run that it was forked from (its parent). */
 export interface ForkPoint {
   /** The two runs are identical before this virtual time. */
   readonly atNs: number;
@@ -66,7 +66,7 @@ export interface ForkPoint {
   readonly recorded: readonly ScheduledFault[];
 }
 
-/** Request: start a live run and advance it to `toNs`. */
+/** Request: start a live run, which the viewer advances step by step, and advance it to `toNs`. */
 interface LiveRequest {
   readonly type: 'live';
   readonly spec: RunSpec;
@@ -85,7 +85,7 @@ interface StepRequest {
   readonly type: 'step';
 }
 
-/** Request: inject these faults now, before any event that the viewer has not received yet. */
+/** Request: inject these faults or client requests at the live run's current time. */
 interface ActRequest {
   readonly type: 'act';
   readonly actions: readonly FaultAction[];
@@ -127,8 +127,8 @@ interface RunResult {
 }
 
 /**
- * Response: the passing run. `without` is the index of the removed fault, or -1 if the injected bugs were
- * removed.
+ * Response to a `NearestRequest`: the trace file of the passing run. `without` is the index of the fault that
+ * was removed from the schedule, or -1 if the injected bugs were removed instead.
  */
 interface NearestResult {
   readonly type: 'nearest';
@@ -136,7 +136,7 @@ interface NearestResult {
   readonly without: number;
 }
 
-/** The columns of the events added since the previous slice. */
+/** The events that a live run has added since the worker's previous response, stored in columns. */
 export interface TraceSlice {
   readonly timesNs: Float64Array;
   readonly kinds: Uint8Array;
@@ -153,7 +153,9 @@ export interface TraceSlice {
 export interface LiveState {
   readonly type: 'state';
   readonly slice: TraceSlice;
-  /** Like a finished run's info, but without the results of the final checks. */
+  /**
+   * The same information as for a finished run, but without the results of the checks that run at the end.
+   */
   readonly info: RunInfo;
   readonly nowNs: number;
   /** Whether the workload has ended, so that the run cannot advance. */
@@ -178,7 +180,10 @@ export interface CatalogueEntry {
   readonly durationMs: number;
   /** The scenario's `links` and `windDownMs`, if it sets them. */
   readonly settings: Readonly<Record<string, unknown>>;
-  /** The options of `etcd()`, or null if the scenario has any other service. */
+  /**
+   * The options that the scenario passes to `etcd()`, or null if the scenario runs any other service. They
+   * are used to export a run as a scenario file.
+   */
   readonly etcdOptions: Readonly<Record<string, unknown>> | null;
 }
 
@@ -215,11 +220,14 @@ export interface InspectRequest {
 export interface MemberInspection {
   readonly type: 'look';
   readonly member: number;
-  /** The requested time. `atNs` is earlier if the workload ended before it. */
+  /**
+   * The virtual time that the viewer asked for. `atNs` is the time that was inspected, which is earlier if
+   * the workload ended first.
+   */
   readonly requestedNs: number;
   readonly atNs: number;
   /**
-   * The number of events in the replay up to `atNs`. `sum` is their hash (see `prefixSum`). The viewer
+   * The number of events in the replay up to `atNs`. `sum` is their hash (see `prefixHash`). The viewer
    * compares it with the hash of its own trace, to verify that the replay matches.
    */
   readonly events: number;
@@ -227,8 +235,8 @@ export interface MemberInspection {
   readonly process: 'up' | 'paused' | 'starting' | 'down';
   readonly clock: ClockInspection;
   /**
-   * The member's Raft state. It and the three fields below are null while the process is down or recovering
-   * from disk.
+   * The member's Raft state. This field, `store`, `watches` and `leases` are null while the process is down
+   * or recovering from disk.
    */
   readonly raft: RaftInspection | null;
   readonly store: StoreInspection | null;
@@ -241,7 +249,7 @@ export interface ClockInspection {
   readonly offsetNs: number;
   readonly driftPpm: number;
   readonly frozen: boolean;
-  /** The sum of all steps applied to the wall clock, in addition to the offset. */
+  /** The sum of all jumps that faults applied to the wall clock. It adds to `offsetNs`. */
   readonly steppedNs: number;
 }
 
@@ -262,7 +270,10 @@ export interface RaftInspection {
   /** The voters of the old configuration during joint consensus. */
   readonly outgoing: readonly number[];
   readonly learners: readonly number[];
-  /** The leader's replication progress for every member, including itself. Empty on other members. */
+  /**
+   * On the leader, the replication progress of every member, including the leader itself. Empty on other
+   * members.
+   */
   readonly progress: readonly ProgressInspection[];
 }
 
@@ -284,7 +295,7 @@ export interface StoreInspection {
   /** The revision of the last compaction that has finished deleting. */
   readonly compactionDone: number;
   readonly keyCount: number;
-  /** The first keys in byte order. The list may be truncated. */
+  /** The store's keys in byte order. If there are many, only the first ones are listed. */
   readonly keys: readonly KeyInspection[];
 }
 
@@ -303,7 +314,10 @@ export interface KeyInspection {
 }
 
 export interface GenerationInspection {
-  /** The stored revisions, such as "12", or "12.3" for a sub-revision within a transaction. */
+  /**
+   * The stored revisions of one generation of a key (from creation to deletion), such as "12". A sub-revision
+   * within a transaction is written "12.3".
+   */
   readonly revisions: readonly string[];
   /** Whether the last revision is a tombstone. */
   readonly ended: boolean;
@@ -340,7 +354,7 @@ interface LeaseInspection {
   /** The lease id in hexadecimal, as etcdctl prints it. */
   readonly id: string;
   readonly grantedSeconds: number;
-  /** The remaining TTL, or null on a member that is not the primary. */
+  /** The lease's remaining TTL in ms, or null on a member that is not the leader. */
   readonly leftMs: number | null;
   readonly keys: readonly string[];
 }
@@ -367,8 +381,8 @@ export interface SwarmReport {
   readonly seedsPerMinute: number;
   readonly virtualNs: number;
   /**
-   * The minimum number of runs of a scenario before an unreached goal counts as a failure, or 0 if goals are
-   * not checked.
+   * An unreached coverage goal fails the swarm only if its scenario ran at least this many times. 0 means
+   * that goals are not checked.
    */
   readonly goalRuns: number;
   readonly canary: { readonly bug: string; readonly runs: number; readonly found: number };
@@ -383,7 +397,7 @@ export interface SwarmReport {
   readonly failpointsNeverArmed: readonly string[];
   /** The number of runs completed in each wall-clock minute. */
   readonly pace: readonly number[];
-  /** Runs with the same scenario and seed but different digests. */
+  /** Evidence of nondeterminism: runs with the same scenario and seed but different digests. */
   readonly disagreements: readonly {
     readonly scenario: string;
     readonly seed: string;
@@ -428,10 +442,10 @@ interface GalleryRequest {
   readonly type: 'gallery';
 }
 
-/** An injectable bug and the script that reproduces it, as listed by `detcd bugs`. */
+/** A known bug that can be injected, as listed by `detcd bugs`. */
 export interface Exhibit {
   readonly id: string;
-  /** A code such as B1 or W1, or null for a synthetic bug. */
+  /** The bug's catalogue code, such as B1 or W1, or null for a synthetic bug. */
   readonly code: string | null;
   /** Where the bug was reported, or 'none' for a synthetic bug. */
   readonly source: string;
@@ -442,7 +456,7 @@ export interface Exhibit {
   readonly check: string;
   readonly missed: string;
   readonly lesson: string;
-  /** The script that reproduces the bug, if any. */
+  /** The scripted scenario that reproduces the bug, or null if there is none. */
   readonly script: ExhibitScript | null;
   /**
    * How long random search took to find the bug, such as "3 runs (crash-storm, seed 2)". Null if not
@@ -454,7 +468,7 @@ export interface Exhibit {
 export interface ExhibitScript {
   readonly scenario: string;
   readonly seed: string;
-  /** The script's steps, in order. */
+  /** A description of each step of the script, in order. */
   readonly schedule: readonly string[];
 }
 

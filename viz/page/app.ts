@@ -49,7 +49,10 @@ const [fetchChinese] = Object.values(
   import.meta.glob<Language>('../languages/zh.json', { query: '?messages', import: 'default' }),
 );
 
-/** Loads the Chinese catalogue on demand. Falls back to English if that fails. */
+/**
+ * Switches to the language `tag`. The Chinese catalogue is loaded on demand. For any other tag, or if loading
+ * fails, the viewer uses English.
+ */
 async function useLanguage(tag = ''): Promise<void> {
   const chinese = tag.startsWith('zh') ? ((await fetchChinese?.().catch(() => null)) ?? null) : null;
   setLanguage(chinese ?? (english as Language));
@@ -105,7 +108,10 @@ class App {
   });
   private shown: OpenRun | null = null;
   private run = '';
-  /** Counts loads, so that a slow load cannot replace a newer one. */
+  /**
+   * The number of loads started so far. A load that finishes compares its own number with this one, so that a
+   * slow load cannot replace a newer one.
+   */
   private loads = 0;
   /**
    * Aborting this stops the simulator worker that the start page uses, so that it does not compete for CPU
@@ -122,7 +128,8 @@ class App {
       this.picker.value = '';
     });
     this.acceptDrops();
-    // Changes to a live run are not in the URL, so have the browser confirm before leaving.
+    // Faults that the user injected into a live run are not stored in the URL, so have the browser ask for
+    // confirmation before leaving.
     addEventListener('beforeunload', (event) => {
       if (this.workspace.underway?.live.isChanged === true) event.preventDefault();
     });
@@ -167,7 +174,10 @@ class App {
     }
   }
 
-  /** Opens all files if they are swarm results, or else the first file as a trace. */
+  /**
+   * Opens files that the user chose or dropped. If the first holds swarm or fleet results, all of them open
+   * in the dashboard. Otherwise the first opens as a trace.
+   */
   private async openFiles(files: readonly File[]): Promise<void> {
     const [first] = files;
     if (first === undefined) return;
@@ -213,8 +223,8 @@ class App {
       })
       .catch((error: unknown) => {
         const reason = reasonOf(error);
-        // Pass this load's number instead of starting a new load, so that a checksum error that arrives later
-        // can still replace the error message.
+        // Show the error under this load's number, so that it does not count as a new load. A checksum error
+        // that arrives later for the same file can then still replace the message.
         if (number === this.loads) void this.showStart({ name, reason }, number);
       });
   }
@@ -274,7 +284,7 @@ class App {
 
 const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet'] as const;
 
-/** Whether a URL opens one of these sections. */
+/** Whether a URL opens a lesson, the list of known bugs or a dashboard. */
 function isSectionAddress(address: URL): boolean {
   const params = linkParams(address);
   return names.some((name) => params.has(name));

@@ -40,7 +40,10 @@ interface CommandContext {
   readonly inspector: {
     /** Moves the focus to the inspector. */
     enter(): void;
-    /** Returns the focus to where it was. Returns false if the inspector did not have it. */
+    /**
+     * Moves the focus from the inspector back to the element that had it before. Returns false if the focus
+     * was not in the inspector.
+     */
     leave(): boolean;
   };
   readonly transport: { toggle(): void };
@@ -180,7 +183,7 @@ function zoom(session: Session, factor: number): void {
 
 const nearNsMin = 4_000_000;
 
-/** Zooms to both ends of the selection, with a margin of the same length on each side. */
+/** Zooms to the selected message, sync or operation, with a margin of its own duration on each side. */
 function zoomToSelection(session: Session): void {
   const { model, selected } = session;
   if (selected < 0) return;
@@ -263,8 +266,8 @@ function isTaken(target: Element, key: string): boolean {
 const storageKey = 'detcd-single-keys';
 
 /**
- * Whether the user has enabled single-character shortcuts since the page loaded, or null if unchanged. It is
- * kept here so that the choice applies even if localStorage is blocked.
+ * The user's choice since the page loaded about enabling single-character shortcuts, or null if there has
+ * been none. It is kept in memory so that it applies even if localStorage is blocked.
  */
 let chosen: boolean | null = null;
 
@@ -291,7 +294,10 @@ export function setSingleKeys(on: boolean): void {
 type Direction = 1 | -1;
 type Wanted = (event: number) => boolean;
 
-/** Returns the next or previous event, or -1. Without a selection, returns the first event in view. */
+/**
+ * Returns the event after or before the selected one, skipping log lines, or -1. Without a selection, returns
+ * the first event at or after the start of the time window.
+ */
 export function adjacentEvent(session: Session, direction: Direction): number {
   return nearestEvent(session, direction, () => true);
 }
@@ -303,7 +309,10 @@ function eventOnLane(session: Session, direction: Direction): number {
   return nearestEvent(session, direction, (event) => lanes[event] === lane);
 }
 
-/** Returns the event nearest in time on the lane below or above, skipping empty lanes. */
+/**
+ * Returns the event closest in time to the selected one on the lane below (1) or above (-1). Lanes without
+ * events are skipped.
+ */
 function eventOnOtherLane(session: Session, direction: Direction): number {
   const { selected, model } = session;
   const { lanes, timesNs } = model.trace;

@@ -1,6 +1,6 @@
 /**
- * The dashboard for fleet and swarm results, with a link to each failing run. The worker aggregates swarm
- * results in the same way as `detcd report`.
+ * The dashboard for fleet and swarm results, with a link to each failing run. Swarm results are aggregated in
+ * a web worker, in the same way as by `detcd report`.
  */
 import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';

@@ -10,7 +10,8 @@ import { languageSwitch, logo } from './header.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
 /**
- * Shows each known bug as a card, filterable by family and keyword. Clicking a card runs the bug's script.
+ * Shows each known bug as a card, filterable by family and keyword. Clicking a card's title runs the scenario
+ * that reproduces the bug.
  */
 export function galleryPage(gallery: Gallery): HTMLElement {
   const { missing, totals } = gallery;
@@ -151,8 +152,9 @@ function card(exhibit: Exhibit): HTMLElement {
 }
 
 /**
- * Adds a panel with the bug's guarantee, cause, script, violation and lesson, as `detcd bugs run` prints
- * them.
+ * Adds a panel that describes a known bug to the page of the run that reproduces it. The panel has the same
+ * content as the output of `detcd bugs run`: the broken guarantee, the cause, the fault schedule, the
+ * violation and the lesson to learn.
  */
 export function attachBugPanel(parts: RunParts, english: Exhibit): void {
   const exhibit = translateExhibit(english);
@@ -235,7 +237,10 @@ export function exhibitAddress({ id, script }: Exhibit): string | null {
   return `#${new URLSearchParams({ scenario, seed, bugs: id, bug: id }).toString()}`;
 }
 
-/** Bug families, by the first letter of the code, in display order. */
+/**
+ * The families of known bugs, in display order. A bug's family is the first letter of its code, such as W for
+ * W1.
+ */
 export const families: readonly (readonly [letter: string, name: string])[] = [
   ['B', translatable('storage')],
   ['W', translatable('watch')],

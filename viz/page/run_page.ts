@@ -31,12 +31,14 @@ import { applyLink, linkTo } from './link.ts';
 
 /** A handle to the displayed run. */
 export interface OpenRun {
-  /** Applies the view state of a URL for this run. */
+  /**
+   * Applies the view state (time window, selection, search and lanes) from a URL that names this same run.
+   */
   readonly follow: (address: URL) => void;
   /** Returns the visible time range. */
   readonly window: () => TimeWindow;
   readonly show: (window: TimeWindow) => void;
-  /** The parts that a lesson or a bug's description attaches to. */
+  /** The parts of the page that a lesson, or the panel that describes an injected bug, attaches to. */
   readonly parts: RunParts;
   /** Removes the page's global listeners and stops its background work. */
   readonly close: () => void;
@@ -209,7 +211,8 @@ function page(above: readonly Child[], lanes: readonly Child[], beside: readonly
 function announceChanges(session: Session, announce: (message: string) => void): void {
   session.onChange((change) => {
     const playing = session.playheadNs >= 0;
-    // Do not announce selections during playback, where they change too quickly.
+    // Do not announce selections during playback, where they change too quickly. Announce the selection once
+    // playback stops.
     if (change === 'selection' ? !playing : change === 'playhead' && !playing)
       announce(announcement(session));
     else if (change === 'cone') announce(describeCone(session));
@@ -292,15 +295,18 @@ class LazyDialog {
 /** The `RunControls` class, or null until its module has been loaded. */
 let Controls: typeof RunControls | null = null;
 
-/** Loads the run controls. Await this before showing a live run, so that its bar appears immediately. */
+/**
+ * Loads the `RunControls` module. Await this before showing a live run, so that the run's control bar appears
+ * immediately.
+ */
 export async function fetchControls(): Promise<typeof RunControls> {
   Controls ??= (await import('../live/run_controls.ts')).RunControls;
   return Controls;
 }
 
 /**
- * The delay before the run controls are preloaded. It is after the first paint, but before the user is likely
- * to need them.
+ * The delay before the `RunControls` module is preloaded. The preload then starts after the first paint, but
+ * before the user is likely to need the controls.
  */
 const fetchesAfterMs = 500;
 

@@ -17,7 +17,7 @@ import '../style/pages.css';
 export interface SectionHost {
   /** Shows a page other than a run. */
   show(page: HTMLElement, title: string): void;
-  /** Shows progress while `work` runs, and then its run or its error. */
+  /** Shows progress while `work` runs. Then displays the run that it produced, or the error that it threw. */
   whileLoading(name: string, work: (progress: Progress) => Promise<RunModel>): void;
   display(model: RunModel): void;
   /** Shows the start page with an error. */
@@ -34,7 +34,10 @@ export class SectionRouter {
   private readonly host: SectionHost;
   private player: LessonPlayer | null = null;
   private results: Report | null = null;
-  /** Counts navigations, so that a slow one cannot replace a newer one. */
+  /**
+   * The number of navigations so far. A page that finishes loading is shown only if no newer navigation has
+   * started.
+   */
   private navigation = 0;
 
   constructor(host: SectionHost) {

@@ -6,7 +6,7 @@ import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
-import { filmAfter, newsAt } from '../panels/stage.ts';
+import { advancePlayback, newsAt } from '../panels/stage.ts';
 import { languageSwitch, logo } from './header.ts';
 import '../style/live.css';
 import '../style/pages.css';
@@ -54,9 +54,9 @@ const welcome = () => ({
 });
 
 /**
- * Renders the introduction, four entry points and the scenario catalogue. `pick` opens the file picker.
- * `scenarios` resolves to an empty list if there is no simulator. Content that depends on it is appended at
- * the end, to avoid layout shifts.
+ * Renders the introduction, four cards that link to the main features, and the scenario catalogue. `pick`
+ * opens the file picker. `scenarios` resolves to an empty list if there is no simulator. Content that needs
+ * `scenarios` is appended at the end of the page, to avoid layout shifts.
  */
 export function startPage(
   pick: () => void,
@@ -183,9 +183,9 @@ function entryCards(pick: () => void): HTMLElement[] {
 // --- The animated cluster next to the headline
 
 const behind = { scenario: 'lesson-leaders-die', seed: '1', options: { durationMs: 120_000 } };
-/** The cluster has a leader by this time. */
+/** The virtual time at which the start page's animation begins. The cluster has elected a leader by then. */
 const behindFromNs = 2_200_000_000;
-/** How far the simulation runs ahead of the animation. */
+/** The virtual time by which the simulation stays ahead of the animation. */
 const aheadNs = 100_000_000;
 /** Limits the animation to about 30 frames per second. */
 const frameMsMin = 30;
@@ -218,7 +218,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
     if (go.textContent !== label) go.textContent = label;
     if (!isPlaying || nowMs - lastMs < frameMsMin) return;
     const { model } = live;
-    atNs = Math.min(model.durationNs, filmAfter(model, atNs, Math.min(100, nowMs - lastMs), 'glance'));
+    atNs = Math.min(model.durationNs, advancePlayback(model, atNs, Math.min(100, nowMs - lastMs), 'glance'));
     if (live.over && atNs >= model.durationNs) atNs = behindFromNs;
     lastMs = nowMs;
     if (!isFetching && model.durationNs - atNs < aheadNs) {
@@ -287,7 +287,7 @@ function errorBox({ name, reason }: LoadFailure): HTMLElement {
   return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
 }
 
-// --- live runs
+// --- The form that starts an interactive (live) run
 
 /**
  * Builds the URL that starts a live run. `scenario` is '' for an empty cluster. With `traffic`, its clients

@@ -171,8 +171,8 @@ function compareRuns(
 }
 
 /**
- * Synchronizes the window, cursor and playhead of two sessions. The shorter run clamps the window to its
- * length.
+ * Keeps the time window, cursor and playhead of two sessions in sync. Each session clamps the window to the
+ * length of its own run.
  */
 function synchronize(a: Session, b: Session): void {
   let busy = false;
@@ -238,8 +238,8 @@ function sameEvent(a: ColumnTrace, i: number, b: ColumnTrace, j: number): boolea
 }
 
 /**
- * Returns the index of the first differing event, or the shorter trace's length if it is a prefix of the
- * other.
+ * Returns the index of the first event at which two traces differ. If one trace is a prefix of the other,
+ * returns the shorter length.
  */
 export function firstDifference(a: ColumnTrace, b: ColumnTrace): number {
   const end = Math.min(a.length, b.length);

@@ -38,7 +38,8 @@ export function eventPanel(
   const { trace } = model;
   const operation = operationOf(session, event);
   const noted = noteLane(trace, model.info.lanes, event);
-  // Omit the violation here, because the operation section shows it.
+  // For an operation, leave any violation out of the description, because the operation's own section shows
+  // it below.
   const description =
     operation !== undefined && session.selectedOperation >= 0
       ? describeRequestAndResult(model, operation)
@@ -250,7 +251,10 @@ const depths = [
   { hops: 4, text: '4', label: translatable('Up to 4 messages away') },
 ] as const;
 
-/** Shows the causal cone's depth and size, or a button that turns the cone on. */
+/**
+ * Shows the depth and size of the selected event's causal cone (its possible causes and effects). If the cone
+ * is hidden, shows a button that turns it on.
+ */
 function coneSection(session: Session): HTMLElement {
   const { cone: shown, model } = session;
   const key = h('kbd', {}, 'C');
@@ -310,7 +314,7 @@ function eventsOn(events: number, lanes: number): string {
   return t`${events} events on ${lanes} lanes`;
 }
 
-/** Returns the screen reader announcement for showing or hiding the cone. */
+/** Returns the screen reader announcement for showing or hiding the selected event's causal cone. */
 export function describeCone({ cone, model }: Session): string {
   if (cone === null) return t`Every event is shown again`;
   const { past, future } = countCone(model.trace, cone.order, cone.cone);
@@ -326,8 +330,8 @@ const durabilityLabels: Readonly<Record<Durability, string>> = {
 const restMs = 80;
 
 /**
- * Shows a member's log and disk. Computing them requires a pass over the trace from its start, so it is
- * delayed until the selection stops changing.
+ * Shows a member's log and disk at an event. Computing them takes a pass over the whole trace up to that
+ * event, so it starts only after the event has stayed selected for `restMs`.
  */
 function storageSections(
   session: Session,
@@ -477,7 +481,7 @@ function linkRows(
   ];
 }
 
-/** Lists the skewed clocks. Returns null if there are none. */
+/** Lists the machines whose clocks are skewed at an event. Returns null if there are none. */
 function clocksSection(session: Session, event: number): HTMLElement | null {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;

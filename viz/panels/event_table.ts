@@ -1,4 +1,7 @@
-/** A virtualized table of events, which is also the timeline's text alternative. */
+/**
+ * A table of events that renders only its visible rows. It also serves as the timeline's alternative for
+ * screen readers.
+ */
 import { kindSchemas } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
@@ -10,8 +13,8 @@ import { lowerBound } from '../model/trace.ts';
 
 const rowHeight = 24;
 /**
- * Browsers limit element heights to tens of millions of pixels. Above this height, the scroll position is
- * scaled.
+ * The maximum height of the table's scrollable area in pixels, because browsers limit element heights. For a
+ * longer table, the scroll position is mapped to rows proportionally.
  */
 const heightMax = 8_000_000;
 
@@ -109,12 +112,15 @@ export class EventTable {
     this.scroller.focus({ preventScroll: true });
   }
 
-  /** Fills the kind filter. This scans the whole trace, so it waits until the table is first shown. */
+  /**
+   * Fills the drop-down that filters by event kind. This scans the whole trace, so it is called only when the
+   * table is first shown.
+   */
   private offerKinds(): void {
     const { model, live } = this.session;
     const present = new Uint8Array(kindSchemas.length);
     for (const kind of model.trace.kinds) present[kind] = 1;
-    // A live run may still produce any kind of event.
+    // A run that is still being simulated may yet produce any kind of event, so offer all kinds.
     if (live) present.fill(1);
     kindSchemas.forEach(({ name }, kind) => {
       if (present[kind] === 1) this.kind.append(h('option', { value: kind }, translated(plainName(name))));
@@ -135,7 +141,7 @@ export class EventTable {
     });
     const columns = tableColumns(Number(this.kind.value));
     this.scroller.style.setProperty('--columns', gridOf(columns));
-    this.scroller.classList.toggle('has-descriptions', columns.includes('what happened'));
+    this.scroller.classList.toggle('has-descriptions', columns.includes(t`what happened`));
     replaceChildren(this.head, ...columns.map((name) => h('span', { role: 'columnheader' }, name)));
     this.scroller.setAttribute('aria-rowcount', String(this.events.length + 1));
     this.count.textContent = t`${this.events.length} events`;
@@ -252,11 +258,11 @@ function select(name: string, choices: readonly (readonly [string, string])[]): 
 
 function gridOf(columns: readonly string[]): string {
   const widths: Readonly<Record<string, string>> = {
-    event: '76px',
-    time: '96px',
-    lane: '76px',
-    kind: '112px',
-    'what happened': 'minmax(220px, 1fr)',
+    [t`event`]: '76px',
+    [t`time`]: '96px',
+    [t`lane`]: '76px',
+    [t`kind`]: '112px',
+    [t`what happened`]: 'minmax(220px, 1fr)',
     file: 'minmax(160px, 1fr)',
   };
   return columns.map((name) => widths[name] ?? 'minmax(56px, 110px)').join(' ');
@@ -287,7 +293,10 @@ export function tableEvents(model: RunModel, filter: TableFilter): Int32Array {
   return kept.slice(0, filled);
 }
 
-/** Returns the column names. When the table is filtered to one kind, each argument gets a column. */
+/**
+ * Returns the column names. When the table is filtered to one kind of event, each of its arguments gets a
+ * column, unless the kind has no arguments or has a `text` argument.
+ */
 export function tableColumns(kind: number): readonly string[] {
   const schema = kindSchemas[kind];
   const args = schema === undefined ? [] : (schema.args as readonly string[]);
@@ -304,7 +313,7 @@ export function tableCells(model: RunModel, event: number, kind: number): readon
     formatVirtualTime(trace.timesNs[event] as number),
     laneName(model, trace.lanes[event] as number),
   ];
-  if (tableColumns(kind).at(-1) === 'what happened')
+  if (tableColumns(kind).at(-1) === t`what happened`)
     return [
       ...head,
       translated(plainName(kindSchemas[own]?.name ?? 'event')),

@@ -163,7 +163,10 @@ async function chromeBlob(model: RunModel): Promise<Blob> {
 
 const sliceMs = 20;
 
-/** Collects the output in time slices, so that the viewer stays responsive during a large export. */
+/**
+ * Collects an export's pieces into blobs. It yields to the browser every `sliceMs`, so that the viewer stays
+ * responsive during a large export.
+ */
 async function gather(pieces: Iterable<string>): Promise<Blob[]> {
   const gathered: Blob[] = [];
   let texts: string[] = [];
@@ -213,8 +216,8 @@ export async function pageWithSimulator(): Promise<Blob> {
     fetch(Object.values(simulators)[0] ?? ''),
   ]);
   if (!code.ok) throw new Error(t`could not fetch the simulator: HTTP status ${code.status}`);
-  // Remove the import of the user's scenario that `detcd view FILE` prepends. That file is not available
-  // offline.
+  // `detcd view FILE` prepends an import of the user's scenario file to the simulator's code. Remove that
+  // import, because the file is not available offline.
   const alone = new Blob([(await code.text()).replace(/^import '[^']*';/, '')]);
   const next = `</script><script type="application/octet-stream" id="${simulatorId}">`;
   return new Blob([before, next, await base64(alone), after], { type: 'text/html' });
@@ -233,7 +236,10 @@ async function fetchedTemplate(): Promise<Template> {
   return split(await response.text());
 }
 
-/** Recovers the template from a running standalone viewer, by removing the DOM that it has built. */
+/**
+ * Returns the standalone.html template when the current page is itself a standalone viewer. It copies the
+ * page and removes the elements that the viewer has added.
+ */
 function ownTemplate(): Template {
   const root = document.documentElement.cloneNode(true) as HTMLElement;
   root.removeAttribute('data-theme');
@@ -246,7 +252,7 @@ function ownTemplate(): Template {
 
 /** Splits the HTML around the embedded trace or its placeholder, and drops that content. */
 function split(html: string): Template {
-  // Use the last match, because the inlined script above contains the same string.
+  // Use the last match, because the page's inlined script, which comes earlier, contains the same string.
   const opening = `id="${traceId}">`;
   const at = html.lastIndexOf(opening);
   const start = at + opening.length;

@@ -58,7 +58,7 @@ export class InsidePanel {
     );
   }
 
-  /** Stops the worker. */
+  /** Stops the web worker that replays the run for this section. */
   stop(): void {
     this.panel?.stop();
   }

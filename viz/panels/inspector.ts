@@ -53,7 +53,8 @@ export class Inspector {
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
     this.render();
-    // For a large run, delay the inspector's layout so that it does not add to the first frame's long task.
+    // For a large run, keep the inspector hidden at first, so that its layout does not delay the timeline's
+    // first frame.
     this.body.hidden = session.model.trace.length >= manyEvents;
     if (this.body.hidden) setTimeout(() => this.element.isConnected && this.begin(), beginsAfterMs);
     else this.begin();
@@ -78,7 +79,10 @@ export class Inspector {
     this.element.focus();
   }
 
-  /** Returns the focus to where it was. Returns false if the inspector does not have it. */
+  /**
+   * Moves the focus back to the element that had it before `enter`. Returns false if the focus is not in the
+   * inspector.
+   */
   leave(): boolean {
     if (!this.element.contains(document.activeElement)) return false;
     const { returnTo } = this;

@@ -11,7 +11,10 @@ const labels: Readonly<Record<LowerLanes, string>> = {
   watches: translatable('watches'),
 };
 
-/** Returns the available choices. "watches" is offered only if the run has a watch. */
+/**
+ * Returns the available choices for the lanes below the machines. "watches" is offered only if the run has a
+ * watch.
+ */
 function choicesOf({ model }: Session): readonly LowerLanes[] {
   const watched = model.rare.get(-1)?.watched.refs.some((event) => model.trace.kinds[event] === Kind.watched);
   return lowerLaneNames.filter((name) => name !== 'watches' || watched === true);

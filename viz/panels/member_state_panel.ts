@@ -7,7 +7,7 @@ import type { Session } from '../drawing/session.ts';
 import { memberStateAt } from '../model/members.ts';
 import { workerClass } from '../model/run_source.ts';
 import { plainName, t, translated, translatedMessage } from '../model/text.ts';
-import { prefixSum } from '../model/trace.ts';
+import { prefixHash } from '../model/trace.ts';
 import type {
   GenerationInspection,
   KeyInspection,
@@ -31,7 +31,7 @@ export class MemberStatePanel {
   /** The enclosing section, used for scrolling and focus. */
   private readonly element: HTMLElement;
   private readonly redraw: () => void;
-  /** The member that the user chose, or 0 to follow the selected event. */
+  /** The number of the member that the user chose to inspect, or 0 to inspect the selected event's member. */
   private chosen = 0;
   private readonly body = h('div', { class: 'inside-body' });
   private readonly status = h('p', { class: 'quiet', role: 'status' });
@@ -91,8 +91,8 @@ export class MemberStatePanel {
   }
 
   /**
-   * Returns the member to inspect: the chosen one, else the selected event's, else the leader, else the
-   * first.
+   * Returns the member to inspect. In order of preference, that is the user's choice, the selected event's
+   * member, the leader, or member 1.
    */
   private member(): number {
     const { model, selected } = this.session;
@@ -127,7 +127,7 @@ export class MemberStatePanel {
       return;
     }
     const { trace, info } = this.session.model;
-    const same = result.events <= trace.length && prefixSum(trace, result.events) === result.sum;
+    const same = result.events <= trace.length && prefixHash(trace, result.events) === result.sum;
     if (!same) {
       this.status.textContent = t`This build does not reproduce the run, which was recorded by build ${info.build}, so its state is unknown.`;
       replaceChildren(this.body);
@@ -168,7 +168,10 @@ interface PendingInspection {
   readonly callback: (result: MemberInspection | string) => void;
 }
 
-/** Sends inspection requests to the worker, one at a time. Only the latest waiting request is kept. */
+/**
+ * Sends inspection requests to the worker, one at a time. If several requests arrive while the worker is
+ * busy, only the latest is sent.
+ */
 class InspectionClient {
   private worker: Worker | null = null;
   private inFlight: PendingInspection | null = null;
@@ -222,7 +225,7 @@ class InspectionClient {
   }
 }
 
-/** A singleton, because the worker and its simulated clusters use a lot of memory. */
+/** Shared by all panels, because each worker and its simulated clusters use a lot of memory. */
 const inspectionClient = new InspectionClient();
 
 function inspectRequest(info: RunInfo, member: number, atNs: number): InspectRequest {
@@ -240,7 +243,7 @@ function inspectRequest(info: RunInfo, member: number, atNs: number): InspectReq
   };
 }
 
-// --- Rendering
+// --- Rendering a member's state
 
 interface StateSection {
   readonly title: string;

@@ -81,7 +81,7 @@ export class Overview {
   private brushed(event: D3BrushEvent<unknown>): void {
     if (this.applying || !event.sourceEvent) return;
     if (event.selection === null) {
-      // A click outside the brush shows the whole run again.
+      // A click outside the highlighted range clears it, so zoom out to the whole run.
       if (event.type === 'end') this.session.show({ startNs: 0, endNs: this.session.model.durationNs });
       return;
     }
@@ -91,7 +91,7 @@ export class Overview {
   }
 
   private moveBrush(): void {
-    // The brush does not exist before the first layout.
+    // The d3 brush has no size before the first layout.
     if (this.width === 0) return;
     const { window, model } = this.session;
     const scale = scaleLinear([0, model.durationNs], [0, this.width]);

@@ -1,7 +1,9 @@
 /**
- * The search field, its query language and the search itself. It must search a million events as the user
- * types. So it does not format and scan each event's description. Instead it matches each search term once
- * against the names of the event kinds, lanes and message types, and against the string table.
+ * The search field, its query language and the search itself.
+ *
+ * A million events must be searched as the user types, so the search does not format each event's
+ * description. Instead it matches each search term once against the names of event kinds, lanes and message
+ * types, and against the trace's string table.
  */
 import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
@@ -155,7 +157,7 @@ function momentNs(text: string): number {
   return number === undefined ? Number.NaN : Number(number) * (unitNs[unit] as number);
 }
 
-/** Whether one of the alternatives matches the whole text. */
+/** Whether any of the patterns matches the whole text. In a pattern, `*` is a wildcard. */
 function matchesAny(patterns: readonly string[], text: string): boolean {
   return patterns.some((pattern) => {
     if (!pattern.includes('*')) return pattern === text;
@@ -177,7 +179,10 @@ const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[])
 const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
 const invokeText = argument('invoke', 'text');
 
-/** The kinds, message types, lanes and strings that one search term matches. */
+/**
+ * The event kinds, message types, lanes and strings that one search term matches. Each array is indexed by
+ * id, and holds 1 for a match.
+ */
 interface WordHits {
   readonly kinds: Uint8Array;
   readonly types: Uint8Array;
@@ -243,8 +248,9 @@ export class Finder {
   }
 
   /**
-   * Returns a flag for each string in the trace's string table that contains `word`. It searches the whole
-   * table at once as raw bytes, so that a match's offset identifies its string.
+   * Returns an array with one element per string in the trace's string table: 1 if the string contains
+   * `word`, otherwise 0. It searches the whole table at once as raw bytes, and finds the matching string from
+   * the match's offset.
    */
   private textHits(word: string): Uint8Array {
     const { textEnds } = this.model.trace.columns;

@@ -1,12 +1,13 @@
 /**
- * The stage: an animation of the run that replaces the lanes. Playback slows down for important events:
+ * The stage: an animation of the cluster that is shown instead of the timeline. Playback slows down for
+ * important events:
  *
  *     heartbeats ......  a crash   silence ......  vote round trip       heartbeats ......
  *     half real time     pauses    half real time  one second each way   half real time
  *
- * A live run advances only as far as playback needs. In a lesson, playback stops at each question, and two
- * runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything except
- * the stage (`embed`).
+ * A live run is simulated only as far as playback needs. In a lesson, playback stops at each question, and
+ * two runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything
+ * except the stage (`embed`).
  */
 import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
@@ -26,7 +27,10 @@ import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */
 const usualRate = 500_000;
-/** The wall time for animating a vote message, and any other message. */
+/**
+ * The wall time, in ms, over which a vote message or a fault is animated. `messageMs` is the time for other
+ * messages.
+ */
 const voteMs = 1000;
 const messageMs = 350;
 /**
@@ -38,10 +42,10 @@ const calmOperationsMax = 6;
 const leadNs = 30_000_000;
 
 /**
- * Returns the playback position after `elapsedMs` of wall time. It never skips an event that it should slow
- * down for.
+ * Returns the playback position after `elapsedMs` of wall time. Playback is slower during votes and faults,
+ * and during other messages if client traffic is light. One call never jumps over such an event.
  */
-export function filmAfter(
+export function advancePlayback(
   { messages, flags, operations }: RunModel,
   atNs: number,
   elapsedMs: number,
@@ -68,8 +72,9 @@ export function filmAfter(
 }
 
 /**
- * Describes the latest fault, candidacy or election. `isQuestionOpen` hides spoilers: violations, goals and a
- * crash's effect on the disk.
+ * Returns the headline above the animation at `atNs`: the latest fault, candidacy or election, or in a
+ * beginner lesson (`plain`) the latest notable event. `isQuestionOpen` hides what would give away a lesson's
+ * answer: violations, goals and a crash's effect on the disk.
  */
 export function newsAt(
   model: RunModel,
@@ -161,8 +166,9 @@ interface OpenQuestion {
 }
 
 /**
- * Returns the virtual time at which a lesson's playback pauses for an event. For a message delivery, it
- * pauses 1 ns earlier, because the delivery's effects have the same timestamp and often give away the answer.
+ * Returns the virtual time at which a lesson's playback pauses for an event. It pauses 1 ns early if the step
+ * sets `stopsBefore`. It also does so for a message delivery, whose effects have the same timestamp and often
+ * give away the answer.
  */
 export function restNs({ trace }: RunModel, event: number, openQuestion: OpenQuestion | undefined): number {
   return (
@@ -180,15 +186,15 @@ export interface StageSetup {
 }
 
 /**
- * The longest wall time for which one lesson step may play. Longer steps are sped up, except in beginner
- * lessons.
+ * The longest wall time for which the animation of one lesson step may play. Longer steps are sped up, except
+ * in beginner lessons.
  */
 const stepMsMax = 7000;
 
 /** Returns the wall time, in ms, to play from `fromNs` to `toNs`. The result is capped at five minutes. */
 function filmMs(model: RunModel, fromNs: number, toNs: number): number {
   let ms = 0;
-  for (let atNs = fromNs; atNs < toNs && ms < 300_000; ms += 100) atNs = filmAfter(model, atNs, 100);
+  for (let atNs = fromNs; atNs < toNs && ms < 300_000; ms += 100) atNs = advancePlayback(model, atNs, 100);
   return ms;
 }
 
@@ -211,7 +217,7 @@ export interface StageTarget {
 }
 
 interface StageHost {
-  /** The element that the stage replaces. */
+  /** The timeline's element, which the animation replaces while it is shown. */
   readonly lanes: HTMLElement;
   readonly live: {
     readonly over: boolean;
@@ -398,7 +404,7 @@ export class Stage {
         palette: palettes[theme.name],
         link: address === null ? null : this.linkTo(address, atNs),
         newsAt: (ns: number) => newsAt(model, ns, plain, this.openQuestion() !== undefined),
-        after: (ns: number, elapsedMs: number) => filmAfter(model, ns, elapsedMs * speed, plain),
+        after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
       openSharing(film, this.element);
     } catch (error) {
@@ -424,7 +430,10 @@ export class Stage {
     return selected < 0 ? window.startNs : restNs(model, selected, this.openQuestion());
   }
 
-  /** Moves to the selected event. In a lesson, plays up to it instead of jumping. */
+  /**
+   * Moves playback to the selected event. In a lesson, it plays up to the event instead of jumping, unless
+   * the user prefers reduced motion.
+   */
   private follow(): void {
     const [{ model, selected }, { window }] = [this.looking, this.session];
     const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
@@ -465,7 +474,7 @@ export class Stage {
     this.frame = requestAnimationFrame((nowMs) => {
       const { live } = this.host;
       const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value) * this.hurry;
-      this.atNs = Math.min(this.endNs, filmAfter(this.looking.model, this.atNs, elapsedMs, this.plain));
+      this.atNs = Math.min(this.endNs, advancePlayback(this.looking.model, this.atNs, elapsedMs, this.plain));
       if (live?.over !== false && this.atNs >= this.endNs) return this.play(false);
       if (live !== null && !this.isFetching && this.endNs - this.atNs < leadNs) {
         this.isFetching = true;
@@ -485,7 +494,8 @@ export class Stage {
     const { plain } = this;
     const { pair, looking, pictures } = this;
     if (pair !== null) pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
-    // Above this aspect ratio, the ring is larger with the logs below it than next to it.
+    // In a drawing area that is taller than this ratio, the ring of machines can be larger if the Raft logs
+    // go below it instead of next to it.
     const isUpright = picture.clientHeight > 0.85 * picture.clientWidth;
     const view = { palette: palettes[this.theme.name], isUpright, plain, hasLogs: pair === null };
     new Ring(picture, model, atNs, { ...view, phone: phoneShape(picture) }).draw();

@@ -15,13 +15,13 @@ import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { type Picture, pngOf } from './svg_picture.ts';
 
-/** The state of the stage when the user shares it. */
+/** The state of the cluster animation at the moment when the user shares it. */
 export interface Film {
   readonly model: RunModel;
   readonly palette: Palette;
   readonly plain: BeginnerLevel | null;
   readonly atNs: number;
-  /** The latest time that may be shown. */
+  /** The latest virtual time that a shared picture or clip may show. */
   readonly endNs: number;
   /** A URL that reproduces the run at this time, or null if there is none. */
   readonly link: string | null;
@@ -52,7 +52,7 @@ export function openSharing(film: Film, place: HTMLElement): void {
   dialog.showModal();
 }
 
-// --- links
+// --- Sharing as a link, an iframe or a QR code
 
 function links(link: string, status: HTMLElement): HTMLElement {
   const frame = `<iframe src="${link.replaceAll('&', '&amp;')}&amp;embed" width="${width}" height="${height}" title="detcd" style="border:0"></iframe>`;
@@ -92,7 +92,7 @@ function qrCode(link: string): Element {
   }
 }
 
-// --- files
+// --- Saving as a picture or a clip
 
 const usualClipNs = 3e9;
 
@@ -113,8 +113,8 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
     return button(kind, t`Save as ${kind}`, () => void save());
   };
   const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
-  // Choose the clip's default time range. It starts at the current time. If little of the run lies ahead, as
-  // in a live run, it covers the preceding seconds instead.
+  // Choose the clip's default time range. It normally starts at the playback position. If little of the run
+  // lies ahead, as in a live run, the clip covers the preceding seconds instead.
   const [from, to] = [
     toNs - film.atNs > usualClipNs / 10 ? film.atNs : Math.max(0, toNs - usualClipNs),
     toNs,
@@ -173,7 +173,7 @@ function pictureAt({ model, palette, plain, newsAt }: Film, atNs: number): Pictu
   return { text: new XMLSerializer().serializeToString(whole), width, height };
 }
 
-// --- clips
+// --- Encoding a clip as a GIF
 
 const frameMs = 50;
 const clipMsMax = 40_000;
@@ -224,7 +224,10 @@ async function gifOf(
 
 type Box = readonly [x: number, y: number, width: number, height: number];
 
-/** Copies `next` into `shown`, and returns the changed region, which is at least one pixel. */
+/**
+ * Compares the pixels of the `next` GIF frame with those already `shown`, and then updates `shown`. Returns
+ * the rectangle that changed (at least one pixel) and its palette indexes, with unchanged pixels transparent.
+ */
 function changeTo(next: Uint8Array, shown: Uint8Array): { box: Box; indexes: number[] } {
   let [left, top, right, bottom] = [width - 1, height - 1, 0, 0];
   for (let at = 0; at < next.length; at++) {
@@ -242,7 +245,10 @@ function changeTo(next: Uint8Array, shown: Uint8Array): { box: Box; indexes: num
   return { box, indexes };
 }
 
-/** The GIF palette: each theme colour, blended with the background and with the colour of its text. */
+/**
+ * The GIF palette. It holds each theme colour, its blends with the background, and its blends with the colour
+ * of text drawn on it. The blends are needed for antialiased edges.
+ */
 class Colors {
   private readonly all: readonly Rgb[];
   private readonly known = new Map<number, number>();

@@ -154,7 +154,7 @@ class SvgPen implements Pen {
     return `${short(x + this.left)} ${short(y + this.top)}`;
   }
 
-  // --- shapes
+  // --- Rectangles and paths
 
   fillRect(x: number, y: number, width: number, height: number): void {
     if (width !== 0 && height !== 0) this.rect(x, y, width, height, this.fillAttributes());
@@ -221,7 +221,7 @@ class SvgPen implements Pen {
     this.dash = [...segments];
   }
 
-  // --- texts
+  // --- Drawing and measuring text
 
   fillText(text: string, x: number, y: number): void {
     this.text(text, x, y, this.fillAttributes());
@@ -247,7 +247,7 @@ class SvgPen implements Pen {
     return this.ruler.measureText(text);
   }
 
-  // --- fills
+  // --- Fill and stroke styles, patterns and images
 
   private fillAttributes(): string {
     return `fill="${escaped(this.fillStyle)}"${this.opacity('fill-opacity')}`;

@@ -12,7 +12,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, tickText, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
-/** Debounce time for updating the bar after the view moves. */
+/** How long, in ms, the time window must stay unchanged before the playback bar is updated. */
 const restMs = 80;
 
 /**
@@ -50,7 +50,10 @@ export class TransportBar {
   private readonly now = h('b', { class: 'transport-now' });
   private readonly rate = h('span', { class: 'quiet transport-rate' });
   private playing = false;
-  /** True while the playhead, not the user, is changing the selection. */
+  /**
+   * True while playback itself is changing the selection. Such a change must not stop playback, as a
+   * selection by the user does.
+   */
   private moving = false;
   private turnedMs = 0;
 
@@ -236,8 +239,9 @@ export class Playhead {
   }
 
   /**
-   * Advances playback. Returns the violation or the end that it reached, or null. `glides` scrolls smoothly
-   * instead of by pages.
+   * Advances playback by `elapsedMs` of wall time. Returns the violation at which it stopped, 'end' at the
+   * end of the run, or null if playback continues. If `glides` is set, the view scrolls smoothly instead of a
+   * page at a time.
    */
   advance(elapsedMs: number, glides: boolean): Stop | 'end' | null {
     const { session } = this;
@@ -279,7 +283,10 @@ export class Playhead {
     this.session.show({ startNs: from, endNs: from + lengthNs });
   }
 
-  /** Selects the most important event since the previous call, or else the latest event. */
+  /**
+   * Selects the most important event that playback has passed since the previous call. If none of them is
+   * notable, selects the latest event.
+   */
   private selectNotable(): void {
     const { session } = this;
     const { rare } = session.model;
@@ -311,11 +318,17 @@ export class Playhead {
 interface Speed {
   readonly name: string;
   readonly label: string;
-  /** The wall time to play through the visible window, or null for real time. */
+  /**
+   * The wall time, in seconds, that playback takes to cross the visible time window. Null means that playback
+   * runs in real time.
+   */
   readonly viewSeconds: number | null;
 }
 
-/** Most speeds are relative to the window, so zooming in slows playback enough to see messages in flight. */
+/**
+ * The playback speeds. All but real time are relative to the visible time window, so zooming in slows
+ * playback enough to see messages in flight.
+ */
 export const speeds: readonly Speed[] = [
   { name: 'slow', label: translatable('slow'), viewSeconds: 30 },
   { name: 'usual', label: translatable('normal speed'), viewSeconds: 10 },
@@ -335,7 +348,10 @@ interface Stop {
   readonly violation: number;
 }
 
-/** Returns the event to select for a violation: its first operation, else its first evidence, else -1. */
+/**
+ * Returns the event to select for violation number `at`. That is the invocation of its first operation, or
+ * else its first evidence event, or -1 if it has neither.
+ */
 function violationEvent({ info, operations }: RunModel, at: number): number {
   const violation = info.verdict.violations[at];
   if (violation === undefined) return -1;

@@ -78,7 +78,10 @@ function turner(session: Session, at: number, count: number): HTMLElement {
 
 const beforeNs = 200_000_000;
 
-/** Zooms to a violation's first operation, or else to its time, and selects the event. */
+/**
+ * Zooms to the operations of violation number `at`, and selects the first. For a violation without
+ * operations, zooms to its time and selects its first evidence event.
+ */
 export function showViolation(session: Session, at: number): void {
   const { model } = session;
   const violation = model.info.verdict.violations[at];

@@ -43,8 +43,8 @@ const listedMax = 3;
 const aroundNs = 60_000_000;
 
 /**
- * The inspector section that explains the current violation. It stays visible while one of its causes is
- * selected.
+ * The inspector section that explains the current violation. It is visible while nothing is selected, or
+ * while the selected event is one of the listed causes.
  */
 export function whyPanel(session: Session): HTMLElement {
   const { model } = session;
@@ -79,7 +79,8 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     .flatMap((id) => model.operations.byId(id) ?? []);
   const [illegal] = operations;
   const last = Math.max(lowerBound(trace.timesNs, violation.atNs + 1) - 1, illegal?.returnEvent ?? -1);
-  // Look for lost writes only after the first operation began or, without operations, from the last crash on.
+  // Limit the search for lost writes. It starts at the violation's earliest operation or, if the violation
+  // has no operations, at the last crash.
   const first =
     operations.length > 0
       ? Math.min(...operations.map(({ invokeEvent }) => invokeEvent))
@@ -111,8 +112,8 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     ...operations.map((operation) => responseCause(model, operation)),
     ...violation.evidence
       .filter((event) => event >= 0 && event < trace.length)
-      // Skip the invocations of the violation's operations, which are already listed above by their
-      // responses.
+      // Skip the invocations of the violation's operations, because `responseCause` already lists each of
+      // those operations.
       .filter(
         (event) => trace.kinds[event] !== Kind.invoke || !violation.operations.includes(trace.arg(event, 0)),
       )
@@ -131,8 +132,8 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
 }
 
 /**
- * Whether a violation is of one of etcd's properties. In a run with several services, events inside etcd are
- * used to explain only such violations.
+ * Whether the violated property is one of etcd's. In a run with several services, only such violations are
+ * explained by events inside etcd.
  */
 function concernsEtcd({ info }: RunModel, { id }: Violation): boolean {
   return (
@@ -159,7 +160,7 @@ function responseCause(model: RunModel, operation: Operation): Cause {
   };
 }
 
-// --- Lost write
+// --- Explaining an acknowledged write that a crash lost
 
 const appendResponse = messageTypeNames.indexOf('MsgAppResp');
 const [sendType, sendIndex, sendReject] = ['type', 'index', 'reject'].map((name) =>
@@ -205,7 +206,10 @@ function lostWrite(model: RunModel, first: number, last: number): Cause[] {
   return explanations.slice(-listedMax).flat();
 }
 
-/** Returns the next election if its winner also lacks the entry, which is then lost permanently. */
+/**
+ * Returns the first election after the event `start`, if its winner's log also ends before `index`. The entry
+ * at that index is then lost permanently.
+ */
 function electedWithout(model: RunModel, start: number, last: number, index: number): Cause[] {
   const { trace } = model;
   const event = eventsOf(trace, 'role').find((each) => each > start && trace.arg(each, 0) === Role.leader);
@@ -222,7 +226,10 @@ function electedWithout(model: RunModel, start: number, last: number, index: num
     : [];
 }
 
-/** Returns the member's first acknowledgement of `index` in the event range [append, end), or -1. */
+/**
+ * Returns the first event in [append, end) at which the member that recorded `append` acknowledged the log up
+ * to at least `index`, or -1.
+ */
 function acknowledgement({ trace }: RunModel, append: number, end: number, index: number): number {
   for (let event = append; event < end; event++) {
     if (trace.kinds[event] !== Kind.send || trace.lanes[event] !== trace.lanes[append]) continue;
@@ -232,7 +239,7 @@ function acknowledgement({ trace }: RunModel, append: number, end: number, index
   return -1;
 }
 
-// --- Stale read
+// --- Explaining a stale read
 
 const responseOperation = argument('responseSend', 'operation');
 
@@ -246,7 +253,8 @@ function staleRead(model: RunModel, { id, invokeEvent, returnEvent }: Operation)
   if (response <= invokeEvent) return [];
   const lane = trace.lanes[response] as number;
   const [name, own] = [nameOf(model, lane), stateOf(model, lane, response)];
-  // The response need not reflect entries committed after the operation began.
+  // Use the members' state when the operation began, because the response need not reflect entries that were
+  // committed later.
   const others = members.map((member) => ({ lane: member.id, ...stateOf(model, member.id, invokeEvent) }));
   const commit = Math.max(...others.map((other) => other.commit));
   if (own.applied >= commit) return [];
@@ -304,7 +312,7 @@ function partsOf(field: MessageField): StructuredMessage[] {
   return Object.values(field).flatMap(partsOf);
 }
 
-/** The member that a violation is about, or -1. */
+/** Returns the id of the member that a violation's fields name, or -1. */
 function blamed({ members }: RunModel, { fields }: Violation): number {
   const name = fields['member'] ?? fields['leader'] ?? fields['first'];
   return members.find((member) => member.name === name)?.id ?? -1;
@@ -327,7 +335,7 @@ function cutAt({ trace, cuts, flags }: RunModel, event: number): Cause[] {
   return cause(flag?.event ?? -1, () => t`The network is partitioned: ${translated(cut?.label ?? '')}`);
 }
 
-// --- Early commit
+// --- Explaining an entry that was committed before a quorum had it on disk
 
 function earlyCommit(model: RunModel, violation: Violation): Cause[] {
   const { trace, members } = model;
@@ -360,7 +368,7 @@ function earlyCommit(model: RunModel, violation: Violation): Cause[] {
   ];
 }
 
-// --- Missing entry
+// --- Explaining a leader that lacks a committed entry
 
 function missingEntry(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace } = model;
@@ -391,11 +399,11 @@ function missingEntry(model: RunModel, violation: Violation, last: number): Caus
   ];
 }
 
-// --- Bad recovery
+// --- Explaining a member that misbehaves after a restart or a snapshot
 
 /**
- * Explains where the blamed member's state last came from: its disk after a crash, a leader's snapshot, or
- * both.
+ * Explains a violation by showing where the state of the member that it names last came from: its disk after
+ * a restart, a leader's snapshot, or both.
  */
 function badRecovery(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace } = model;
@@ -426,7 +434,7 @@ function badRecovery(model: RunModel, violation: Violation, last: number): Cause
   return explanation.length === 0 ? [] : [...explanation, ...since('failed')];
 }
 
-// --- Wrong watch
+// --- Explaining a watch that missed or misreported a change
 
 function wrongWatch(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, operations } = model;
@@ -463,7 +471,7 @@ function wrongWatch(model: RunModel, violation: Violation, last: number): Cause[
   ];
 }
 
-// --- No leader
+// --- Explaining a cluster without a leader
 
 function leaderless(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, flags } = model;
@@ -493,7 +501,7 @@ function leaderless(model: RunModel, violation: Violation, last: number): Cause[
   ];
 }
 
-// --- Lease handover
+// --- Explaining a lease violation after a change of leader
 
 function leaseHandedOver(model: RunModel, { id }: Violation, last: number): Cause[] {
   const elected = lastOf(model, 'role', last, isElected(model));

@@ -11,7 +11,7 @@ import type { Run } from '../../sim/run/run.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
-import { prefixSum } from '../model/trace.ts';
+import { prefixHash } from '../model/trace.ts';
 import type {
   ClockInspection,
   KeyInspection,
@@ -60,7 +60,8 @@ export class MemberInspector {
   }
 
   /**
-   * Advances the keyframes a little, to speed up later requests. Returns false when there is no work left.
+   * Does a small amount of work towards building the keyframes, which speed up later requests. Returns false
+   * when there is no work left.
    */
   prepare(): boolean {
     return this.timeline?.refill(sliceNs) ?? false;
@@ -96,7 +97,7 @@ export function stateAt(run: Run, member: number, requestedNs: number): MemberIn
     requestedNs,
     atNs: scheduler.nowNs,
     events: trace.length,
-    sum: prefixSum(trace, trace.length),
+    sum: prefixHash(trace, trace.length),
     process: processOf(process),
     clock: clockOf(process, scheduler.nowNs),
     raft: status === null ? null : raftOf(status),

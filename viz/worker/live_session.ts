@@ -1,4 +1,7 @@
-/** The worker's side of a live run. */
+/**
+ * The worker's side of a live run: a run that is simulated step by step while the user watches and injects
+ * faults.
+ */
 import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
@@ -9,7 +12,10 @@ import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_
 import { requestOf, SpecError } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
-/** `step` gives up after this many scheduler events that add nothing to the trace, such as polls. */
+/**
+ * `LiveSession.step` gives up after this many scheduler events in a row that add nothing to the trace, such
+ * as polls.
+ */
 const stepEventsMax = 100_000;
 
 /**
@@ -65,7 +71,8 @@ export class LiveSession {
     const goalNs = Math.min(this.endNs, Math.floor(toNs));
     if (goalNs <= this.nowNs) return;
     this.nowNs = this.run.runUntil(goalNs);
-    // A violation ends the workload early.
+    // The run is also over if it stopped short of `goalNs`, which happens when a violation ends the workload
+    // early.
     this.over = this.nowNs < goalNs || this.nowNs >= this.endNs;
   }
 
@@ -104,7 +111,8 @@ export class LiveSession {
   finish(): RunFile {
     const { trace } = this.run;
     const durationMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
-    // A run's duration is a whole number of milliseconds, so advance to the next one first.
+    // A run's duration must be a whole number of milliseconds, so first advance to the next millisecond
+    // boundary.
     this.goTo(durationMs * nsPerMs);
     const faultSchedule = [...this.run.faultSchedule];
     const file = runScenario({ ...this.request, durationMs, faultSchedule });

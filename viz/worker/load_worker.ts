@@ -6,7 +6,10 @@ import { messageOfError } from '../../sim/base/message.ts';
 
 const scope = self as unknown as DedicatedWorkerGlobalScope;
 
-/** Files of at least this size take longer than a frame to verify. */
+/**
+ * Verifying a file of at least this many bytes takes longer than one frame, so it may be postponed until the
+ * run is displayed.
+ */
 const longBytesMin = 2_000_000;
 /** Delay verification until the first frame has been drawn, so that the two do not compete for CPU. */
 const verifiesAfterMs = 500;
@@ -29,7 +32,8 @@ async function load({ bytes, mayVerifyLate }: LoadRequest): Promise<void> {
     handOver(decodeColumns(raw, false));
     await new Promise((done) => setTimeout(done, verifiesAfterMs));
   } finally {
-    // Verify even if parsing failed, because a checksum error locates the damage more precisely.
+    // Decode again, this time verifying the checksums. Do so even if parsing failed, because a checksum error
+    // locates the damage more precisely.
     decodeColumns(raw);
   }
 }

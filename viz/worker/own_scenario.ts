@@ -20,7 +20,7 @@ const entryPoints: Readonly<Record<string, unknown>> = {
   'detcd/checkers': checkers,
 };
 
-/** Returns the user's scenario, if there is one. The command has already validated it. */
+/** Returns the user's scenario, or an empty list if there is none. `detcd view` has already validated it. */
 export function loadOwnScenarios(): CompleteScenario[] {
   const { ownModule } = globalThis as { ownModule?: OwnModule };
   if (ownModule === undefined) return [];

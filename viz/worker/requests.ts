@@ -130,11 +130,12 @@ interface NearestPassingRun {
 }
 
 /**
- * Finds a passing run by removing one fault, trying the latest first so that the runs diverge as late as
- * possible. Notes, goals and faults after the first violation are not candidates.
+ * Finds a passing run by removing one fault from a failing run. It tries the latest fault first, so that the
+ * two runs diverge as late as possible. It skips notes and goals, and faults that come after the first
+ * violation.
  *
- * If none passes, or `late` returns true, tries the run without its injected bugs. Returns null if that fails
- * too.
+ * If no such run passes, or `late` reports that time is up, it tries the run without its injected bugs.
+ * Returns null if no passing run is found.
  */
 export function nearestPassing(
   { spec, brokenNs }: Pick<NearestRequest, 'spec' | 'brokenNs'>,

@@ -33,8 +33,9 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
 }
 
 /**
- * Counts the runs completed in each minute. Different files are assumed to have run in parallel, as shards of
- * one swarm. A swarm that was resumed within one file counts as having run without a break.
+ * Counts the runs completed in each wall-clock minute. Different files are assumed to have run in parallel,
+ * as shards of one swarm. If a swarm was interrupted and resumed within one file, the interruption is left
+ * out.
  */
 function paceOf(files: readonly ResultsFile[]): number[] {
   const minutes: number[] = [];

@@ -1,4 +1,7 @@
-/** Helpers shared by all recipes: results, deadlines and retries. */
+/**
+ * Results, deadlines and retries for the recipes, which are the coordination tools built on the client:
+ * locks, elections, queues and so on.
+ */
 import { errors, grpcCodes } from '../../api/errors.ts';
 import { nsPerMs } from '../../limits.ts';
 import { type EtcdClient, nanoseconds, type Outcome, type Task } from '../api.ts';
@@ -42,7 +45,8 @@ export function* leftMs(client: EtcdClient, untilNs: number): Task<number> {
 
 /**
  * Retries a request until it succeeds, fails permanently or the deadline passes. The last attempt may overrun
- * the deadline by its own timeout. If any attempt had an unknown outcome, a failure is reported as `unknown`.
+ * the deadline by its own timeout. If no attempt succeeds and any had an unknown outcome, the result is
+ * `unknown`.
  *
  * Use it only for reads and idempotent writes. An earlier attempt may be applied long after a later one.
  */

@@ -75,7 +75,8 @@ export class Barrier {
       const watch = yield* client.watch({ key, start_revision, filters: ['NOPUT'] });
       const update = yield* watch.next(yield* leftMs(client, untilNs));
       yield* watch.cancel();
-      // The barrier was released at that revision, even if it is held again by now.
+      // The watch saw the key's deletion, so the barrier was released. Proceed even if it is held again by
+      // now.
       if (update?.kind === 'events') return done(null);
       if ((yield* leftMs(client, untilNs)) <= 0) return { status: 'timeout' };
     }
@@ -85,11 +86,11 @@ export class Barrier {
 /**
  * Makes a fixed number of participants start together and finish together.
  *
- * Guaranteed: `enter` returns only after `count` distinct participants have called it. `leave` returns only
+ * Guaranteed: `enter` succeeds only after `count` distinct participants have called it. `leave` succeeds only
  * after all of them have left or lost their sessions.
  *
  * Not guaranteed: that all participants who entered are still alive. A name can be used only once, because
- * the ready key is never deleted.
+ * the key that records that all have entered is never deleted.
  */
 export class DoubleBarrier {
   private readonly session: Session;
@@ -141,8 +142,9 @@ export class DoubleBarrier {
   }
 
   /**
-   * Waits until `enough` returns true for the barrier's state. Every participant rechecks on every change,
-   * because the last one to arrive may crash before it writes the ready key.
+   * Waits until `enough` returns true for the barrier's state. If `isPresent`, also keeps this participant's
+   * key registered meanwhile. Every participant rechecks on every change, because the last participant to
+   * arrive may crash before it writes the ready key.
    */
   private *until(
     untilNs: number,
@@ -158,8 +160,8 @@ export class DoubleBarrier {
       const state = stateOf(seen.response);
       if (enough(state)) return yield* this.markReady(state, untilNs);
       if (isPresent && state.ownLease !== lease) {
-        // A delayed request from this participant's earlier session attached the key to the old lease.
-        // Register again.
+        // This participant's key is missing or has another lease, for example because a delayed request from
+        // its earlier session overwrote it. Register again.
         const register = yield* this.register(untilNs);
         if (register.status !== 'ok') return register;
         continue;

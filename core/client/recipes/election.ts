@@ -117,7 +117,10 @@ export class LeaderObserver {
     }
   }
 
-  /** Reads the current leader and starts a watch from the next revision. */
+  /**
+   * Reads the current leader and starts a watch from the next revision. Returns null if the read fails, there
+   * is no leader, or nothing has changed since `next` last returned.
+   */
   private *readLeader(untilNs: number): Task<Leader | null> {
     const { client, prefix } = this;
     // A linearizable read, so that the result is not older than earlier watch events.

@@ -1,6 +1,6 @@
 /**
- * A local replica of all keys under a prefix, and the recipes built on it: configuration, service discovery
- * and machine metadata.
+ * A local replica of all keys under a prefix (`Follower`, unrelated to a Raft follower), and the recipes
+ * built on it: configuration, service discovery and machine metadata.
  *
  *     snapshot        all pairs at revision 40, read in pages
  *     watch from 41   41, 42, 43 ...: one step per revision, so no state shows half of a txn
@@ -47,7 +47,7 @@ export interface FollowerUpdate {
   readonly changes: readonly PairChange[];
 }
 
-/** The pairs under a prefix at one revision, from which a follower can resume. */
+/** The pairs under a prefix at one revision, from which a `Follower` can resume. */
 export interface FollowedState {
   /** The store revision of `pairs`. */
   readonly revision: number;
@@ -67,7 +67,7 @@ export interface FollowedState {
 export class Follower {
   /** The revision of `pairs`, or 0 before the first snapshot. */
   revision: number;
-  /** Number of snapshots read. */
+  /** The number of times that the whole prefix was read. */
   snapshots = 0;
   /** The local copy of the prefix, by key. */
   readonly pairs = new SortedMap<ByteString, KeyValue>();
@@ -147,7 +147,7 @@ export class Follower {
 
   private *snapshot(untilNs: number): Task<FollowerUpdate | null> {
     const read = yield* readAll(this.client, this.prefix, untilNs);
-    // Leave the revision unchanged, so that the next call retries the watch or the snapshot.
+    // The read failed. Keep the current state, so that the caller can retry.
     if (read === null) return null;
     const found = new Set(read.pairs.map(({ key }) => key));
     const gone = this.all().filter(({ key }) => !found.has(key));

@@ -43,7 +43,10 @@ export function ownedBy({ key, token }: Ownership): Compare {
   return { target: 'CREATE', result: 'EQUAL', key, create_revision: token };
 }
 
-/** The session's key in the wait queue. A session has at most one. */
+/**
+ * The session's key in the wait queue under `prefix`. It is named after the lease, so a session has at most
+ * one.
+ */
 function waitQueueKey({ lease }: Session, prefix: ByteString): ByteString {
   return `${prefix}${lease.toString(16)}` as ByteString;
 }
@@ -120,8 +123,8 @@ function* awaitTurn(
     if (update === 'timeout' || update === 'lost') return { status: update };
   }
   if (client.bugs.has('lock-without-recheck')) return done(null);
-  // This session's lease may have expired too. Without this check two clients could hold the lock (Jepsen's
-  // etcd 3.4.3 report).
+  // Check that this session's own key still exists, because its lease may have expired during the wait.
+  // Without this check two clients could hold the lock (Jepsen's etcd 3.4.3 report).
   const own = yield* retryUntil(client, untilNs, () => client.get(place.key));
   if (own.status !== 'ok') return failure(own);
   return own.response.kvs[0]?.create_revision === place.token ? done(null) : { status: 'lost' };
@@ -190,7 +193,10 @@ export class Mutex {
     return yield* waitForTurn(session, prefix, joined.value, untilNs);
   }
 
-  /** Takes the lock only if there is no holder and no waiter. */
+  /**
+   * Takes the lock only if no other session holds it or waits for it. Otherwise returns `timeout` without
+   * waiting.
+   */
   *tryLock(): Task<RecipeResult<Ownership>> {
     return yield* this.lock(0);
   }

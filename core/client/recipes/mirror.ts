@@ -34,7 +34,9 @@ export interface MirrorEnds {
   readonly positionKey: ByteString;
 }
 
-/** The most key changes in one txn. One operation is left free to update the position key. */
+/**
+ * The most key changes per txn: the server's limit on operations, minus one for updating the position key.
+ */
 const operationsMax = txnOperationsMax - 1;
 
 /**
@@ -70,8 +72,10 @@ export class Mirror {
 
   /**
    * Waits for the source's next update, copies it and returns it. The result's value is null if nothing
-   * changed before the timeout. The status `lost` means that another mirror is writing to the destination. A
-   * new `Mirror` can resume where that one stops. After any other failure, call `next` again.
+   * changed before the timeout.
+   *
+   * The status `lost` means that another mirror is writing to the destination. After that mirror stops, a new
+   * `Mirror` can resume its work. After any other failure, call `next` again.
    */
   *next(timeoutMs: number): Task<RecipeResult<FollowerUpdate | null>> {
     const untilNs = yield* deadlineNs(this.ends.source, timeoutMs);
@@ -85,14 +89,17 @@ export class Mirror {
     if (step === null) return done(null);
     const written = yield* this.write(step, untilNs);
     if (written.status === 'ok') return done(step);
-    // The follower has already consumed the update that failed to copy. Discard the follower, so that the
-    // next call resumes from what the destination has.
+    // The `Follower` has already consumed the update that failed to copy. Discard it, so that the next call
+    // resumes from what the destination has.
     yield* follower.stop();
     this.follower = null;
     return written;
   }
 
-  /** Creates a follower from the destination's current pairs and position. */
+  /**
+   * Creates a `Follower` of the source that starts from what was already copied: the destination's current
+   * pairs and position.
+   */
   private *resume(untilNs: number): Task<RecipeResult<Follower>> {
     const { source, sourcePrefix, destination, destinationPrefix, positionKey } = this.ends;
     const copy = yield* readAll(destination, destinationPrefix, untilNs);

@@ -127,7 +127,7 @@ class Namespace {
     }
   }
 
-  // --- responses
+  // --- Stripping the prefix from responses
 
   pair(kv: KeyValue): KeyValue {
     return { ...kv, key: this.stripped(kv.key) };

@@ -1,9 +1,9 @@
 /**
- * Work queues. Each item is a key, the oldest create revision is first, and exactly one consumer claims each
- * item.
+ * Work queues. Each item is a key, and the item with the lowest create revision is first. Exactly one
+ * consumer claims each item.
  *
- * A consumer claims an item by moving it to its own key in one txn. If the response is lost, the item is in
- * one of two places:
+ * A consumer claims an item in one txn, by moving it to a key named after the consumer. If the response is
+ * lost, the item is in one of two places:
  *
  *     jobs/items/5f...   "resize 7"     unclaimed: the next consumer gets it
  *     jobs/claims/w1     "resize 7"     claimed by w1, which gets it again until it acknowledges
@@ -121,7 +121,7 @@ export class PriorityQueue {
     );
     if (oldest.status !== 'ok') return failure(oldest);
     const [item] = oldest.response.kvs;
-    // Another consumer claimed it meanwhile. Look for the new head.
+    // Other consumers claimed all items of this priority between the two reads. Start over.
     if (item === undefined) return yield* this.head(untilNs);
     return done({ head: { item, conditions: this.nothingBelow(folder) }, revision });
   }
@@ -175,7 +175,10 @@ class ClaimingQueue {
     this.findHead = findHead;
   }
 
-  /** Stores the value under a new random key, at most once. */
+  /**
+   * Stores the value under a new random key in `folder`. The request is not retried after an unknown outcome,
+   * so the item is added at most once.
+   */
   *enqueue(folder: ByteString, value: ByteString): Task<RecipeResult<{ readonly revision: number }>> {
     const { client } = this;
     const key = `${folder}${fromText(uniqueName(client))}` as ByteString;
@@ -234,8 +237,9 @@ class ClaimingQueue {
   }
 
   /**
-   * Tries to claim the next item by moving it to the consumer's claim key. The result's value is null if
-   * another consumer got the item or if the outcome is unknown. The caller then rereads the claim key.
+   * Tries to claim the next item by moving it to the consumer's claim key. The result's value is null if the
+   * txn's conditions no longer held, or if the request failed before the deadline. The caller then rereads
+   * the claim key to learn whether it has a claim.
    */
   private *move(
     { item, conditions }: Head,
@@ -254,7 +258,8 @@ class ClaimingQueue {
     ];
     const moved = yield* client.txn({ compare, success, failure: [] });
     if (moved.status === 'ok') return done(claimFrom(moved.response, key, item.value));
-    // The caller rereads the claim key to learn the outcome. An existing claim prevents a second one.
+    // Before the deadline, let the caller retry. That is safe after an unknown outcome, because the txn fails
+    // if the consumer already has a claim.
     const final = failure(moved);
     return (yield* leftMs(client, untilNs)) > 0 && final.status !== 'lost' ? done(null) : final;
   }

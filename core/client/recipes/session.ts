@@ -72,7 +72,10 @@ export class Session {
   }
 }
 
-/** Grants a lease and starts renewing it. If a grant response is lost, that lease simply expires. */
+/**
+ * Grants a lease and starts renewing it. If a response is lost, the grant is retried, and the lease of the
+ * earlier attempt expires unused.
+ */
 export function* openSession(
   client: EtcdClient,
   ttlSeconds: number,

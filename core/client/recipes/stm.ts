@@ -182,7 +182,8 @@ class Draft implements StmTransaction {
   *commit(): Task<RecipeResult<number | null>> {
     const compare = this.compares();
     const success = this.operations();
-    // A read-only transaction at a single revision needs no validation.
+    // A transaction without writes needs no txn if all its reads were at one revision, or if there is nothing
+    // to validate.
     if (success.length === 0 && (this.readsOneRevision || compare.length === 0))
       return done(this.firstRevision);
     const { client } = this;

@@ -90,8 +90,9 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
 // --- Skipping entries that fail to apply
 
 /**
- * A file with one line per entry that crashed this member (`17`) or that the member skips (`17 skipped`).
- * Skips must persist, because every restart replays the log from the last snapshot.
+ * A file that lists the log entries that this member skips (a line such as `17 skipped`) and the entry that
+ * last crashed it, if any (`18`). Skips must persist, because every restart replays the log from the last
+ * snapshot.
  */
 const unappliedPath = join('member', 'unapplied');
 const skippedSuffix = ' skipped';
@@ -107,13 +108,15 @@ export function recordApplyFailure(directory: string, index: number): void {
     const skipped = unappliedLines(directory).filter((line) => line.endsWith(skippedSuffix));
     writeFileSync(join(directory, unappliedPath), [...skipped, `${index}\n`].join('\n'));
   } catch {
-    // The disk may be the cause of the crash. The caller must still report the original error.
+    // Ignore the write error, so that the caller can still report the original failure. A bad disk may have
+    // caused both.
   }
 }
 
 /**
- * Returns the indexes of the log entries to skip, and records a new `--skip-entry`. Throws if that entry did
- * not crash this member, so that a typo cannot make the member diverge from its peers.
+ * Returns the indexes of the log entries to skip: those skipped before, plus the one given to `--skip-entry`,
+ * which it records on disk. Only the entry that crashed this member may be added, so that a typo cannot make
+ * the member diverge from its peers. Throws ConfigError for any other index.
  */
 function skippedEntriesOf({ skippedEntry: requested, dataDirectory }: ServeConfig): ReadonlySet<number> {
   const lines = unappliedLines(dataDirectory);
@@ -152,8 +155,9 @@ const lengthBytes = 8;
 const metadataType = 1;
 
 /**
- * Reads the ids from the WAL segment headers, newest segment first. The member needs its id before it can
- * open the WAL. Returns null if no header has them; opening the WAL then reports the corruption.
+ * Reads the member id and cluster id from the WAL segment headers, newest segment first. The member needs its
+ * id before it can open the WAL. Returns null if there is no WAL or no header is readable. A corrupt WAL is
+ * reported later, when it is opened.
  */
 export function readLogOwner(disk: Disk): LogOwner | null {
   const names = disk.list(walDirectory).filter((name) => parseSegmentName(name) !== null);
@@ -170,7 +174,8 @@ function ownerIn(bytes: Uint8Array): LogOwner | null {
   try {
     while (at + lengthBytes <= bytes.length) {
       const length = view.getUint32(at, true);
-      // The top byte of the length field encodes the padding, which aligns the record to 8 bytes.
+      // The 8-byte length field has the record's length in its low bytes. Its top byte, ignored here, encodes
+      // the padding that aligns the record to 8 bytes.
       const end = at + lengthBytes + length;
       if (length === 0 || end > bytes.length) return null;
       const data = metadataOf(new ProtobufReader(bytes, at + lengthBytes, end));
@@ -238,11 +243,12 @@ const keptBelowBig = BigInt(keptBelow);
 const droppedBits = 12n;
 
 /**
- * Maps 64-bit ids to numbers below 2^53. The mapping preserves order and is the same in every process. That
- * matters because member order affects the log and client responses, and read request ids contain the
- * member's number.
+ * Maps etcd's 64-bit member ids to numbers below 2^53. The mapping preserves order and is the same in every
+ * process. That matters because member order affects the log and client responses, and ReadIndex requests
+ * carry the sender's number.
  *
- * Two ids with the same top 52 bits are numbered in order of arrival. Such a collision is negligibly rare.
+ * The exception is two large ids with the same top 52 bits, which get numbers in the order in which they are
+ * seen. Such a collision is negligibly rare.
  */
 export class WideIds extends NodeIdTable {
   private readonly numbers = new Map<bigint, NodeId>();

@@ -38,7 +38,10 @@ import type { ServedMember } from '../host/member_host.ts';
 import type { CertificateNames } from '../security/tokens.ts';
 import { type Call, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';
 
-/** Returns the gRPC methods that the member handles directly. */
+/**
+ * Returns the gRPC methods of etcd's core services (KV, Watch, Lease, Cluster, Maintenance, Auth). The Lock
+ * and Election services are in lock.ts.
+ */
 export function memberMethods(
   host: ServedMember,
   credentials: Credentials,
@@ -114,8 +117,8 @@ function serveKeepAlives(
 }
 
 /**
- * Serves a Watch stream. The member sends responses only as fast as the connection accepts them. The watch
- * outlives the client's half-close and continues until the client cancels or disconnects.
+ * Serves a Watch stream. The member sends responses only as fast as the connection accepts them. The stream
+ * stays open after the client has finished sending requests (half-close).
  */
 function serveWatch(
   host: ServedMember,
@@ -176,8 +179,8 @@ export async function* snapshotChunks(
 }
 
 /**
- * Sends one chunk at a time. `write` calls `sent` once the chunk is written. `gone` resolves when the client
- * disconnects.
+ * Streams a snapshot to a client, one chunk at a time. `write` must call `sent` once its chunk is written.
+ * `gone` must resolve when the client disconnects, which stops the transfer.
  */
 export async function sendSnapshot(
   chunks: AsyncIterable<SnapshotResponse>,
@@ -304,7 +307,10 @@ export function protoFolder(): string | null {
   return existsSync(`${folder}rpc.proto`) ? folder : null;
 }
 
-/** Returns the health and reflection methods that describe `methods`. */
+/**
+ * Returns gRPC's standard health check and reflection methods for the services in `methods`. Omits
+ * reflection, with a warning, if the .proto files are missing.
+ */
 export async function healthAndReflectionMethods(
   methods: readonly ServedMethod[],
   log: Log,

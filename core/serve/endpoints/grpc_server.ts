@@ -24,7 +24,7 @@ import { reasonOf } from '../config/errors.ts';
 import { type Chunk, isSmallResponse, ResponseScheduler, ResponseWriter } from '../host/responses.ts';
 import { gated } from '../security/frame_gate.ts';
 
-// --- methods
+// --- Defining gRPC methods
 
 type Streaming = 'unary' | 'serverStream' | 'bothStream';
 
@@ -102,13 +102,16 @@ export interface CallMetrics {
   sent(bytes: number): void;
 }
 
-// --- one call
+// --- Serving one gRPC call
 
 type Status = Pick<ErrorResponse, 'code' | 'message'>;
 
 /** The size of a message's prefix: a compression flag and the length. */
 export const prefixBytes = 5;
-/** The largest request plus 512 KiB of overhead (etcd: grpcOverheadBytes). */
+/**
+ * The largest accepted gRPC message: the request size limit plus 512 KiB of overhead (etcd:
+ * grpcOverheadBytes).
+ */
 const messageBytesMax = requestBytesMax + 512 * 1024;
 /** Status messages are truncated to this length, because clients reject long headers. */
 const messageLengthMax = 2000;
@@ -123,7 +126,10 @@ export class Call<Request = unknown, Response = unknown> {
   readonly socket: Socket;
   /** Called for each request. Called at most once unless the method takes a request stream. */
   onRequest: (request: Request) => void = noop;
-  /** Called when the client has sent its last request. */
+  /**
+   * Called when the client has finished sending requests. Only methods that take a request stream get this
+   * call.
+   */
   onRequestsEnded: () => void = noop;
   /** Called when the call ends for any reason. */
   onEnded: () => void = noop;
@@ -135,7 +141,9 @@ export class Call<Request = unknown, Response = unknown> {
   private count: ((code: number) => void) | null;
   private deadline: NodeJS.Timeout | undefined;
   private takesRequests = true;
-  /** The buffered start of the next request. Parsing resumes once `neededBytes` have arrived. */
+  /**
+   * Received bytes that do not form a complete request yet. Parsing resumes once `neededBytes` are buffered.
+   */
   private buffered: Buffer[] = [];
   private bufferedBytes = 0;
   private neededBytes = prefixBytes;
@@ -170,8 +178,8 @@ export class Call<Request = unknown, Response = unknown> {
   }
 
   /**
-   * Sends one response of a stream. Calls `sent` once the connection has accepted it, unless the call has
-   * ended.
+   * Sends one response of a stream. `sent` is called once the connection has accepted the response, but only
+   * if the call is still open then.
    */
   send(response: Response, sent: () => void = noop): void {
     if (!this.isOpen) return;
@@ -313,7 +321,10 @@ function decodeErrorStatus(error: unknown): Status {
 
 const unitsMs: Readonly<Record<string, number>> = { H: 3.6e6, M: 6e4, S: 1e3, m: 1, u: 1e-3, n: 1e-6 };
 
-/** Parses a grpc-timeout header. Returns null if the timeout is too long for `setTimeout` or absent. */
+/**
+ * Parses a grpc-timeout header into milliseconds. Returns null if the header is absent or malformed, or if
+ * the timeout is too long for `setTimeout`.
+ */
 function timeoutMsOf(header: unknown): number | null {
   const [, count, unit = ''] = (typeof header === 'string' && /^(\d{1,8})([HMSmun])$/.exec(header)) || [];
   const ms = Math.ceil(Number(count) * (unitsMs[unit] ?? 0));
@@ -331,13 +342,16 @@ function trailersOf(status: Status | null): Record<string, string> {
   return { 'grpc-status': String(status.code), 'grpc-message': text.replace(/[^ -$&-~]+|^ | $/g, escape) };
 }
 
-/** Ends a call that has sent no response with a single trailers-only frame. */
+/**
+ * Ends a call before any response was sent. The status goes out in a single HEADERS frame (gRPC's
+ * "trailers-only" response).
+ */
 function refuse(stream: ServerHttp2Stream, status: Status | null, httpStatus = 200): void {
   const headers = { ...responseHeaders, ':status': httpStatus, ...trailersOf(status) };
   stream.respond(headers, withoutBody);
 }
 
-// --- connections
+// --- Accepting HTTP/2 connections
 
 /**
  * Memory limit per connection for streams and headers, in MB. Thousands of watches may share a connection.

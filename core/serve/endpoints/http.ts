@@ -101,11 +101,14 @@ interface RequestTarget {
   readonly path: ByteString;
   /** The query string including `?`, or empty. */
   readonly query: string;
-  /** Whether the path was already normalized. If not, the client is redirected, as by Go's server. */
+  /**
+   * Whether the client sent the path in normalized form. Other paths get a redirect to that form, as with
+   * Go's HTTP server.
+   */
   readonly isClean: boolean;
 }
 
-/** Returns null if the path has an invalid percent escape. */
+/** Splits a request URL into its path and query. Returns null if the path has an invalid percent escape. */
 function targetOf(url: string): RequestTarget | null {
   const [, written = '', query = ''] = /^(?:https?:\/\/[^/?]*)?([^?]*)(.*)$/is.exec(url) ?? [];
   const decoded = percentDecoded(written);
@@ -143,11 +146,11 @@ function redirect(
 const methodsAllowed = 'POST, GET, OPTIONS, PUT, DELETE';
 
 /**
- * Enforces the CORS and Host allowlists.
+ * Enforces the CORS and Host allowlists, which keep web pages from using the API.
  *
  * A browser lets any web page POST to any address, including a member on localhost, and identifies the page
- * in the Origin header. Other clients send no Origin. DNS rebinding does not bypass the check, because the
- * Origin is still the page's.
+ * in the Origin header. Other clients send no Origin. DNS rebinding does not bypass the Origin check, because
+ * the header still names the page.
  */
 export class OriginPolicy {
   private readonly allowed: ReadonlySet<string>;
@@ -223,7 +226,8 @@ async function isServing(host: ServedMember): Promise<boolean> {
   const { state, member } = host;
   if (state === null || state.alarms.list('NONE').length > 0 || member.leader === noNode) return false;
   const result = await host.request({ kind: 'range', range: { key: fromText('health') } }, undefined);
-  // A read that is rejected for lack of credentials still reached the store.
+  // With auth enabled, this anonymous read is denied. That still counts as healthy, because permissions are
+  // checked only after a quorum has confirmed the read index.
   return result.kind !== 'error' || result.message === errors.userEmpty.message;
 }
 
@@ -248,7 +252,7 @@ export class Gateway {
     this.locks = locks;
   }
 
-  /** Returns false if `path` is not a gateway path. */
+  /** Serves the request and returns true if `path` is under /v3/ or /v3beta/. Otherwise returns false. */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
     const present = canonicalGatewayPath(path);
     if (present === null) return false;

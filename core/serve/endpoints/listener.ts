@@ -5,7 +5,7 @@
  * When Go's client is given a URL, it sends the whole URL as `:authority`, such as "http://127.0.0.1:2379".
  * Slashes are illegal there (RFC 9113, section 8.3.1). etcd accepts them, but Node rejects the stream, so we
  * replace them with dashes in place. Both characters have 6-bit HPACK Huffman codes, so no other bits move.
- * Later requests refer to the dynamic table entry that the first request created.
+ * Later requests need no patch, because they reuse the first request's value through HPACK's dynamic table.
  */
 import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server as HttpServer } from 'node:http';
@@ -211,8 +211,8 @@ class Listener {
         held = Buffer.concat([held, bytes]);
       }
       const start = held.toString('latin1', 0, preface.length);
-      // Wait for enough bytes to detect the protocol. Hold them here, because `unshift` would re-trigger
-      // 'readable' at once.
+      // Too few bytes have arrived to detect the protocol. Keep them in `held`, because `unshift` would
+      // trigger 'readable' again at once.
       if (start.length < preface.length && preface.startsWith(start)) return;
       socket.off('readable', onReadable);
       socket.setTimeout(0);
@@ -239,8 +239,8 @@ class Listener {
 }
 
 /**
- * The most bytes that `awaitFirstRequest` buffers before it passes the connection on without waiting further.
- * It exceeds what any client sends before acknowledging SETTINGS, which can include 64 KiB of its first
+ * `awaitFirstRequest` stops waiting and passes the connection on once it has buffered this many bytes. Real
+ * clients stay below the limit: before acknowledging SETTINGS, they send at most about 64 KiB of their first
  * request.
  */
 const heldBytesMax = 128 * 1024;
@@ -256,11 +256,12 @@ interface Frame {
 }
 
 /**
- * Buffers an HTTP/2 connection until its first request has arrived, patches it (`patchAuthority`) and passes
- * the socket to `take`.
+ * Buffers an HTTP/2 connection until its first request has arrived, patches that request (`patchAuthority`)
+ * and passes the socket to `take`. It stops waiting early after `heldBytesMax` bytes, or if the client
+ * acknowledges SETTINGS and sends another kind of frame first, such as a PING.
  *
  * Clients wait for the server's SETTINGS before they send a request. This function therefore sends an empty
- * SETTINGS frame and removes its acknowledgement from the data it passes on.
+ * SETTINGS frame, and removes the client's acknowledgement from the data that it passes on.
  */
 function awaitFirstRequest(socket: Socket, take: (socket: Socket) => void): void {
   let held: Buffer = Buffer.alloc(0);
@@ -325,7 +326,10 @@ interface Cursor {
 /** The index of `:authority` in HPACK's static table. */
 const authorityIndex = 1;
 
-/** Processes one header field representation (RFC 7541, section 6). Returns false if it is malformed. */
+/**
+ * Advances past one HPACK header field (RFC 7541, section 6), patching its value if it is `:authority`.
+ * Returns false if the field is malformed.
+ */
 function patchField(cursor: Cursor): boolean {
   const first = cursor.bytes[cursor.at] ?? 0;
   // An indexed field, or a dynamic table size update.
@@ -380,8 +384,9 @@ const slashCode = 0b011000;
 const dashCode = 0b010110;
 
 /**
- * HPACK's Huffman code is canonical, so a code's leading bits determine its length. Each bound is the lowest
- * 8-bit prefix of a code longer than `bits`. Authorities contain no codes longer than 8 bits.
+ * Gives the length of an HPACK Huffman code from the next 8 bits of input: it is the `bits` of the first row
+ * whose `below` exceeds those 8 bits. This works because the Huffman code is canonical. Authorities contain
+ * no codes longer than 8 bits.
  */
 const lengthBounds = [
   { below: 0b01010_000, bits: 5 },

@@ -1,8 +1,10 @@
 /**
- * etcd's v3lockpb.Lock and v3electionpb.Election services, for clients that have no recipe library.
+ * etcd's v3lockpb.Lock and v3electionpb.Election services, for clients whose library has no locks or
+ * elections.
  *
- * The member runs the client recipe itself (core/client/recipes/lock.ts explains the queue of keys). It uses
- * the same keys, so both kinds of client share one queue. Responses and errors match etcd's.
+ * The member runs the same algorithm as the client library: waiters queue up as keys under a prefix (see
+ * core/client/recipes/lock.ts). The keys are the same too, so users of these services and users of the
+ * library can share a lock. Responses and errors match etcd's.
  */
 import type { ServerResponse } from 'node:http';
 import { errors, grpcCodes } from '../../api/errors.ts';
@@ -44,7 +46,10 @@ export interface HeaderResponse {
   readonly header: ResponseHeader;
 }
 
-/** Identifies one leader's term of office. */
+/**
+ * Identifies the winner of an application-level election (not the Raft leader). Campaign returns it, and
+ * Proclaim and Resign take it as proof of leadership.
+ */
 export interface LeaderKey {
   readonly name: ByteString;
   readonly key: ByteString;
@@ -197,7 +202,10 @@ function firstInQueue(name: ByteString) {
   return { ...prefixRange(prefix), sort_order: 'ASCEND', sort_target: 'CREATE', limit: 1 } as const;
 }
 
-/** Streams each leader and every value it proclaims, until the client disconnects. */
+/**
+ * Serves Election.Observe: streams the election's current leader, its successors and every value that they
+ * proclaim, until the client disconnects.
+ */
 export async function observe(
   client: SessionClient,
   { name }: LeaderRequest,
@@ -245,12 +253,15 @@ interface QueueEntry {
   readonly header: ResponseHeader;
 }
 
-/** Creates a recipe error, which has the gRPC code UNKNOWN. */
+/** Creates an error of the Lock or Election service. These have the gRPC code UNKNOWN. */
 function recipeFailure(text: string): RequestFailure {
   return new RequestFailure({ kind: 'error', code: grpcCodes.UNKNOWN, message: text });
 }
 
-/** Adds a key for the lease to the queue, or returns the lease's existing entry. */
+/**
+ * Joins the queue of waiters by creating the key `<name>/<lease id>`, or returns that key's entry if it
+ * exists. If `given` is 0, grants a new lease first.
+ */
 async function enqueue(
   client: SessionClient,
   name: ByteString,
@@ -488,9 +499,9 @@ class SessionClient {
   }
 
   /**
-   * Passes watch responses to `take` until it returns true. Rejects with RequestFailure if the watch ends
-   * first or the caller disconnects. `whenReady` applies backpressure by delaying the acknowledgement of each
-   * response.
+   * Opens a watch and passes its responses to `take` until that returns true. Rejects with RequestFailure if
+   * the watch ends first or the client disconnects. `whenReady` provides backpressure: a response counts
+   * against the watch's flow control window until `whenReady` calls `then`.
    */
   watch(
     create: { readonly key: ByteString; readonly range_end?: ByteString; readonly start_revision: number },

@@ -1,6 +1,7 @@
 /**
- * gRPC server reflection. The public class of @grpc/reflection finds its .proto file through `__dirname`,
- * which fails in a bundle. This module uses its implementation with the build's copy of that file.
+ * gRPC server reflection. The public class of @grpc/reflection finds reflection.proto through `__dirname`,
+ * which fails in a bundle. So this module uses the package's internal implementation class, with a copy of
+ * reflection.proto that the build makes.
  */
 import { fileURLToPath } from 'node:url';
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';

@@ -9,7 +9,10 @@ import { isSmallResponse, type ResponseScheduler, ResponseWriter } from '../host
 
 /** Handles one group of paths, such as the JSON gateway. */
 export interface HttpHandler {
-  /** `path` is decoded and normalized. Returns false if this handler does not serve it. */
+  /**
+   * Serves the request and returns true, or returns false if `path` belongs to another handler. `path` is
+   * already decoded and normalized.
+   */
   handle(request: IncomingMessage, response: ServerResponse, path: ByteString): boolean;
 }
 
@@ -46,8 +49,9 @@ export function percentDecoded(text: string): ByteString | null {
 }
 
 /**
- * Buffers incomplete request bodies. All senders that share an instance can hold at most `bodiesBytesMax` in
- * total. Separate instances don't affect each other.
+ * Reads HTTP request bodies into memory. The incomplete bodies of all requests that share one instance may
+ * total at most `bodiesBytesMax`. Clients and peers use separate instances, so neither can use up the other's
+ * limit.
  */
 export class BodyReader {
   private heldBytes = 0;
@@ -139,7 +143,8 @@ export function* streamLineChunks<T>(schema: MessageSchema<T>, message: T): Gene
 export function whenClosed(response: ServerResponse, then: () => void): void {
   const { socket } = response.req;
   if (socket.destroyed) return then();
-  // A pipelined response that is still waiting for the socket emits no 'close' if the client disconnects.
+  // Listen on the socket too. A pipelined response that is still waiting for the socket emits no 'close' if
+  // the client disconnects.
   let isClosed = false;
   const onClose = (): void => {
     if (isClosed) return;

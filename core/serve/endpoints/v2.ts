@@ -66,7 +66,7 @@ export class V2Handler implements HttpHandler {
 }
 
 const keyMethods = ['HEAD', 'GET', 'PUT', 'POST', 'DELETE'] as const;
-/** A watch without an event ends after this time (etcd: defaultWatchTimeout). */
+/** A v2 watch ends this long after it started, even if it is streaming events (etcd: defaultWatchTimeout). */
 const watchMsMax = 5 * 60 * 1000;
 /**
  * The most bytes of events waiting to be written to one watch connection. Further events stay in the
@@ -89,7 +89,7 @@ class V2Keys {
     this.host = host;
   }
 
-  /** `path` is what follows /v2/keys. */
+  /** Serves one request. `path` is the part after /v2/keys. */
   async serve(request: IncomingMessage, response: ServerResponse, path: ByteString): Promise<void> {
     const method = request.method ?? '';
     if (!(keyMethods as readonly string[]).includes(method)) {
@@ -209,7 +209,10 @@ function withoutStorePrefix(error: V2Error): V2Error {
 /** A parsed /v2/keys request. */
 interface V2Call {
   readonly request: V2Request;
-  /** If true, the response omits the current and previous node (`noValueOnSuccess`). */
+  /**
+   * The `noValueOnSuccess` parameter. If true, the response omits the current and previous node, unless the
+   * action is `get` or `delete`.
+   */
   readonly noValue: boolean;
 }
 
@@ -217,8 +220,8 @@ const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
 
 /**
- * The query and form parameters as raw bytes. As in Go, the first value of a repeated name wins, and the body
- * precedes the query.
+ * A request's query and form parameters, as raw bytes. As in Go, the first value of a repeated name wins, and
+ * a value in the body wins over one in the query.
  */
 class Form {
   private readonly values = new Map<string, ByteString>();
@@ -345,7 +348,7 @@ class V2Members {
     this.host = host;
   }
 
-  /** `path` is what follows /v2/members. */
+  /** Serves one request. `path` is the part after /v2/members. */
   async serve(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     const id = path.replace(/^\//, '').replace(/\/$/, '');
     if (request.method === 'GET') this.list(id, response);
@@ -430,7 +433,10 @@ class V2Members {
   }
 }
 
-/** Returns the peer URLs in the request body. If there are none, sends an error response and returns null. */
+/**
+ * Returns the peer URLs in the request's JSON body. If the body is invalid or has no URLs, sends an error
+ * response and returns null.
+ */
 async function peerUrlsIn(
   request: IncomingMessage,
   response: ServerResponse,
@@ -481,7 +487,10 @@ class V2Stats {
     this.startedNs = host.clock.wallNs();
   }
 
-  /** Returns false if `which` is not a known statistics path. */
+  /**
+   * Serves /v2/stats/<which>. Returns false, without responding, unless `which` is `self`, `leader` or
+   * `store`.
+   */
   serve(response: ServerResponse, which: string): boolean {
     if (which === 'self') sendObject(response, this.self());
     else if (which === 'leader') this.leader(response);

@@ -48,7 +48,9 @@ interface FileState {
   readonly meta: Meta;
 }
 
-/** The file's state when the backup starts. A commit in flight is at most one transaction ahead of it. */
+/**
+ * The database file's state when a backup starts, and the read transaction that protects the backup's pages.
+ */
 interface BackupStart extends FileState {
   /**
    * An open read transaction. It keeps the backend from reusing the pages of this committed state and all
@@ -93,7 +95,10 @@ export class Backup {
     }
   }
 
-  /** Reads exactly `lengthBytes` bytes. */
+  /**
+   * Reads exactly `lengthBytes` bytes of the backup. The meta pages come from a copy made when the backup was
+   * opened, because the member keeps overwriting those in the file.
+   */
   async read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(lengthBytes);
     for (let at = 0; at < lengthBytes;) {
@@ -111,7 +116,10 @@ export class Backup {
   }
 }
 
-/** Opens the file once it contains all earlier writes. Returns null if the file was replaced. */
+/**
+ * Waits until the commit made at `start` has reached the database file, then opens the file. Returns null if
+ * the file was replaced meanwhile.
+ */
 async function fileWithCommit(source: BackupSource, start: BackupStart): Promise<FileHandle | null> {
   let file: FileHandle | null = null;
   try {

@@ -4,10 +4,11 @@
  * Node has no flock(2), so the `flock` program locks a descriptor that this process has open, then exits. The
  * lock belongs to the open file. It lasts until this process closes the file or dies, so it never goes stale.
  *
- * The database file is locked too, as etcd does. This keeps etcd and detcd from sharing a directory, until a
- * defragmentation or snapshot replaces the file.
+ * The database file is locked too, as etcd does, which keeps etcd and detcd from sharing a directory. That
+ * protection ends when a defragmentation or snapshot replaces the file.
  *
- * If `flock` (part of util-linux) is missing, the fallback is the pid and start time stored in the lock file.
+ * If `flock` (part of util-linux) is missing, the directory counts as locked while the process named in the
+ * lock file is still running.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, fstatSync, mkdirSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs';

@@ -1,16 +1,18 @@
 /**
  * Implements the core's `Disk` on a real directory, in a writable and a read-only variant.
  *
- * A member writes without blocking, requests syncs and is notified when they complete. The invariants are:
+ * A member writes to the page cache, requests syncs and is notified when they complete. The invariants are:
  *
- * - WAL files have one sync queue and all other files share another, so only a new WAL segment waits for the
- *   backend. Within a queue, syncs complete in request order, and always asynchronously.
+ * - WAL files have one sync queue. All other files and all directories share a second queue. So a WAL sync
+ *   waits for backend syncs only when a new segment needs a directory sync.
+ * - Within a queue, syncs complete in request order, and always asynchronously.
  * - Each queue runs one sync at a time. The kernel reports a failed write-back only once, so a concurrent
  *   sync of the same file could report success for lost data.
  * - After a sync fails, all later syncs of that file fail, because the kernel may have dropped the dirty
  *   pages.
  *
- * Adjacent queued syncs of the same file are merged into one, which covers every write made before it starts:
+ * Adjacent queued syncs of the same file are merged into one, which covers every write made before it starts.
+ * Here the letter is the file and the digit is the request:
  *
  *     requested   a1  a2  a3  b4  a5
  *     performed   a1, then a2 and a3 as one, then b4, then a5
@@ -47,7 +49,7 @@ import { walDirectory } from '../../server/boot.ts';
 /** As in etcd, only the owner can access the data. */
 const directoryMode = 0o700;
 const fileMode = 0o600;
-/** Above this many open files, those with no pending sync are closed, least recently used first. */
+/** Above this many open files, files whose writes are all synced are closed, least recently used first. */
 const openFilesMax = 16;
 
 /**
@@ -63,7 +65,7 @@ export class DirectoryDisk implements Disk {
   private readonly otherQueue = new SyncQueue();
   /** The open files by path, least recently used first. */
   private readonly files = new Map<string, OpenFile>();
-  /** Files that could not be opened for writing. */
+  /** For each file that could not be opened for writing, the error that its next sync will report. */
   private readonly openErrors = new Map<string, DiskErrorCode>();
   private nameError: DiskErrorCode | null = null;
 
@@ -86,7 +88,10 @@ export class DirectoryDisk implements Disk {
     this.open(path, constants.O_RDWR)?.truncate(sizeBytes);
   }
 
-  /** Returns null if the file cannot be opened. The next sync of the path then reports the error. */
+  /**
+   * Opens a file for writing, or returns it if it is already open. Returns null on failure, and the next sync
+   * of the path then reports the error.
+   */
   private open(path: string, flags: number): OpenFile | null {
     const known = this.files.get(path);
     if (known !== undefined) {
@@ -193,7 +198,8 @@ export class DirectoryDisk implements Disk {
   syncDirectory(path: string, token: Token): void {
     const earlier = this.nameError;
     this.nameError = null;
-    // Directory syncs share one queue, so an error is reported before any later change is declared durable.
+    // All directory syncs use the same queue. So a failed rename, remove or mkdir is reported before any
+    // later directory sync reports success.
     const target = directorySync(pathInside(this.root, path), this.calls);
     this.otherQueue.submit(target, (error) => this.onDisk(token, earlier ?? error));
   }
@@ -432,7 +438,7 @@ function refuse(path: string, what: string): never {
   throw new DiskError('EROFS', path, what);
 }
 
-/** Reads go through one buffer of this size, and blocks of zeros are not copied. */
+/** Files are read in blocks of this size. `readBlocks` does not copy blocks that hold only zeros. */
 const blockBytes = 1024 * 1024;
 const zeroBlock = Buffer.alloc(blockBytes);
 
@@ -455,8 +461,10 @@ function diskErrorCode(error: unknown): DiskErrorCode {
 }
 
 /**
- * Reads part of a file, stopping early at EOF. A 64 MB WAL segment is mostly zeros. Zero blocks are never
- * written to the result, so they use no physical memory. Throws DiskError.
+ * Reads part of a file, stopping early at EOF. Throws DiskError.
+ *
+ * Blocks of zeros are never written into the result, so they use no physical memory. This matters because a
+ * 64 MB WAL segment may be mostly zeros.
  */
 function readPart(root: string, path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
   let descriptor = -1;

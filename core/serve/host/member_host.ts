@@ -45,7 +45,7 @@ import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink }
 import { ResponseScheduler, UnreadResponses } from './responses.ts';
 import { clockOffsetNs, RealClock } from './ports.ts';
 
-/** The number of responses that a watch stream may have buffered in its connection. */
+/** The most responses that the member sends on a watch stream before the connection has accepted them. */
 export const watchWindowResponses = 32;
 /** A placeholder token for transport events that are not the response to any peer call. */
 const noToken = -1;
@@ -159,8 +159,8 @@ export class MemberHost {
   }
 
   /**
-   * Queues one event for the member. After the member has handled it, checks whether the member has failed or
-   * stopped. Does nothing if the member is already down.
+   * Runs one input on the member, at once or after the inputs already queued. Afterwards, cleans up if the
+   * member has failed or stopped. The input is dropped if the member is already down.
    */
   private put(input: () => void): void {
     this.inputs.put(() => {
@@ -182,7 +182,10 @@ export class MemberHost {
     this.put(() => this.member.onDisk(token, error));
   }
 
-  /** Recovers from disk and starts the peer transport. Check `member.failed` afterwards. */
+  /**
+   * Recovers from disk and starts the peer transport. It resolves even if recovery fails, so check `isOver`
+   * afterwards.
+   */
   async start(): Promise<void> {
     const { peers } = this.parts;
     this.put(() => this.member.start());
@@ -276,11 +279,11 @@ export class MemberHost {
     return this.parts.log;
   }
 
-  // --- requests
+  // --- Submitting client requests, watches and backups
 
   /**
-   * Submits a client request and resolves with its response. It never rejects, and resolves at the latest
-   * when the member's request timeout expires.
+   * Submits a client request and resolves with its response. It never rejects: a timeout or a stopped member
+   * gives an error response.
    */
   request(request: ClientRequest, token: ByteString | undefined): Promise<ClientResponse> {
     return new Promise((resolve) => this.call(request, token, resolve));
@@ -365,8 +368,8 @@ export class MemberHost {
   }
 
   /**
-   * Runs `work` on the member's state, in turn with its other queued events. Rejects with RequestFailure if
-   * the member is not ready or has stopped.
+   * Runs `work` on the member's state through the input queue, so that it never interrupts another input.
+   * Rejects with RequestFailure if the member is not ready or has stopped.
    */
   private turn<Result>(work: (state: MemberState) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
@@ -496,8 +499,8 @@ const responsesPerTurn = 4;
 const queuedResponseBytesMax = 4096;
 
 /**
- * Whether a response may wait in the `ResponseQueue`. Only small key-value responses may. A large one goes to
- * its endpoint at once, because only the endpoint tracks the memory that unread responses hold
+ * Whether a response may wait in the `ResponseQueue`. Only small key-value responses may. All others go to
+ * their gRPC or HTTP endpoint at once, because only the endpoints limit the memory that unsent responses hold
  * (`UnreadResponses`).
  */
 function mayWait(response: ClientResponse): boolean {
@@ -505,7 +508,7 @@ function mayWait(response: ClientResponse): boolean {
 }
 
 /**
- * Releases a few responses per event loop turn.
+ * Paces small key-value responses, releasing a few per event loop turn.
  *
  * One sync completes many writes at once, and Node sends nothing until the turn ends. Without this queue, all
  * clients would get their responses together and send their next requests together. The clients and the
@@ -517,7 +520,10 @@ export class ResponseQueue {
   private readonly waiting: { readonly reply: () => void; readonly sinceMs: number }[] = [];
   private countInTurn = 0;
 
-  /** Delivers the response now, or after the earlier responses. `deliver` must not throw. */
+  /**
+   * Delivers the response now if this event loop turn has room or the response must not wait (`mayWait`).
+   * Otherwise queues it. `deliver` must not throw.
+   */
   put(response: ClientResponse, deliver: (response: ClientResponse) => void): void {
     const reply = (): void => deliver(response);
     const hasRoom = this.countInTurn < responsesPerTurn && this.waiting.length === 0;
@@ -656,7 +662,10 @@ export class RequestMetrics {
   }
 }
 
-/** Whether live data and garbage together take more than half of V8's heap limit. */
+/**
+ * Whether V8's used heap (including uncollected garbage) plus external memory, such as Buffers, exceeds half
+ * of the heap limit. `UnreadResponses` uses this to decide when to refuse large responses.
+ */
 function isMemoryLow(): boolean {
   const { used_heap_size, external_memory, heap_size_limit } = getHeapStatistics();
   return used_heap_size + external_memory > heap_size_limit / 2;

@@ -15,8 +15,8 @@ import type { Membership } from '../../server/state.ts';
 export interface SnapshotReceipt {
   write(bytes: Uint8Array): void;
   /**
-   * Call after the last chunk. Unless the member stops first, `done` is called once, with null if Raft
-   * accepted the snapshot or else the reason for rejecting it.
+   * Call after the last chunk. Unless the member stops first, `done` is called once: with the reason if the
+   * database is invalid, and otherwise with null.
    */
   finish(done: (refused: string | null) => void): void;
   /** Discards a partly received snapshot. */

@@ -20,8 +20,9 @@ const delayMsMax = 2 ** 31 - 1;
 const originNs = 2n ** 51n;
 
 /**
- * Returns a clock offset derived from the member id. Clock-based ids have room for only a few bits of the
- * member id, so the offset keeps ids that different members create at the same instant distinct.
+ * Returns a clock offset derived from the member id. Proposal and lease ids consist of a timestamp and only a
+ * few bits of the member id. The offset makes a collision unlikely when two members create an id at the same
+ * instant.
  */
 export function clockOffsetNs(member: bigint): number {
   return Number(member % originNs);
@@ -35,7 +36,7 @@ export class RealClock implements Clock {
   /** While true, `armTimer` does nothing. Used while fast-forwarding ticks. */
   ignoresTimers = false;
 
-  /** `offsetNs` is added to the time. */
+  /** `offsetNs` shifts the monotonic clock (see `clockOffsetNs`). It does not affect the wall clock. */
   constructor(onTimer: (token: Token) => void, offsetNs = 0) {
     this.onTimer = onTimer;
     this.originNs = Number((this.wallNs() + BigInt(offsetNs)) % originNs) - performance.now() * nsPerMs;

@@ -1,14 +1,15 @@
 /**
- * Adds recovery instructions to the error of a member that cannot start. The advice depends on what is
- * intact:
+ * Adds recovery instructions to the error of a member that has failed or cannot start. For corrupt data, the
+ * advice depends on what is intact:
  *
  * - Other members: remove this member and add it again with an empty directory.
- * - The database: restore a one-member cluster from it (`ctl snapshot restore`). It lags by at most one 100
- *   ms batch.
+ * - The database: restore a one-member cluster from it (`ctl snapshot restore`). The database may lack the
+ *   last 100 ms of writes.
  * - The WAL, from entry 1 on: move the snapshots and database aside. The member rebuilds them from the WAL.
  * - Nothing: restore a backup.
  *
- * The WAL of a directory restored from a backup also starts at entry 1, but it lacks the backup's data.
+ * A WAL does not count as intact if its directory was restored from a backup. It starts at entry 1, but lacks
+ * the backup's data.
  */
 import { NodeIdTable } from '../../base/ids.ts';
 import type { Disk } from '../../ports.ts';
@@ -117,9 +118,9 @@ function restoreCommands(config: ServeConfig, file: string): string[] {
   ];
 }
 
-// --- Finding out what is intact
+// --- Checking which parts of the data directory are intact
 
-/** Returns null if `read` throws because the data is missing or corrupt. */
+/** Returns the result of `read`, or null if it throws, as it does for missing or corrupt data. */
 function tryRead<Result>(read: () => Result): Result | null {
   try {
     return read();

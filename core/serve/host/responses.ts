@@ -32,7 +32,10 @@ export function isSmallResponse(message: unknown): boolean {
 /** Encodes about `bytesMax` bytes and reports them to `ResponseScheduler.charge`. */
 type EncodeStep = (bytesMax: number) => void;
 
-/** Shares the event loop between connections, round-robin. */
+/**
+ * Limits how many response bytes are encoded per event loop turn, and shares that budget between connections,
+ * round-robin.
+ */
 export class ResponseScheduler {
   /**
    * The pending encoding steps of each connection, in the order in which the connections will be served. No
@@ -79,7 +82,10 @@ export class ResponseScheduler {
   }
 }
 
-/** The fixed cost of producing a chunk, however short it is. */
+/**
+ * The bytes charged to the scheduler's budget for each chunk on top of its length, so that many tiny chunks
+ * also use up the budget.
+ */
 const chunkCostBytes = 64;
 
 /** Writes messages to one stream, in order. Stops encoding when the stream closes. */
@@ -106,8 +112,8 @@ export class ResponseWriter {
   }
 
   /**
-   * Sends `chunks`, the lazy encoding of `message`. Calls `sent` once the connection has accepted all of
-   * it. If the stream closes first, `sent` may never be called.
+   * Sends `chunks`, the lazy encoding of `message`. `message` is used only to estimate the size. Calls `sent`
+   * once the connection has accepted all chunks. If the stream closes first, `sent` may never be called.
    */
   write(message: unknown, chunks: Iterable<Chunk>, sent?: () => void): void {
     if (this.isClosed) return;
@@ -187,17 +193,19 @@ export class UnreadResponses {
   private readonly isMemoryLow: () => boolean;
 
   /**
-   * `isMemoryLow` reports whether the heap is running out (default: never). A connection with no other large
-   * unread response is refused one only if it returns true. The byte count alone overstates memory use,
-   * because responses often share their values with the store's cache.
+   * `isMemoryLow` reports whether the heap is running out (default: never). It matters once the total of
+   * unread bytes is over its limit: a connection with no large unread response may still get one, unless
+   * memory is low. The total alone overstates memory use, because responses often share their values with the
+   * store's cache.
    */
   constructor(isMemoryLow = (): boolean => false) {
     this.isMemoryLow = isMemoryLow;
   }
 
   /**
-   * Reserves memory for a response, and returns false if that would exceed a limit. `whenSent` receives a
-   * function to call once the response is sent, which releases the reservation.
+   * Returns whether a response may be sent. A large response is refused if the connection, or all connections
+   * together, already have too many unread bytes. Otherwise its size is counted as unread, and `whenSent`
+   * receives a `release` function to call once the response has been sent.
    */
   admit(connection: object, response: SuccessResponse, whenSent: (release: () => void) => void): boolean {
     const bytes = isKvResponse(response) ? responseSizeBytes(response) : estimateBytes(response, Infinity);

@@ -119,7 +119,10 @@ export class IncomingCalls {
     this.handler = handler;
   }
 
-  /** Returns false if `path` is not a peer call. */
+  /**
+   * Serves the request and returns true if `path` is a lease, hash or promotion call. Otherwise returns
+   * false.
+   */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
     const promoted = /^\/members\/promote\/(\d{1,20})$/.exec(path)?.[1];
     if (path === '/leases') this.onLease('lease_keep_alive', request, response);
@@ -313,7 +316,7 @@ export function memberListJson(members: readonly ClusterMember[], ids: NodeIdTab
   return toText(`[${members.map((member) => memberJson(member, ids)).join(',')}]\n` as ByteString);
 }
 
-/** Returns null if `text` is not a valid member list. */
+/** Parses the response to GET /members. Returns null if `text` is not a valid member list. */
 export function parseMemberList(text: string): readonly ListedMember[] | null {
   let value: unknown;
   try {

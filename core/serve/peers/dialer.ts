@@ -70,7 +70,7 @@ export function senderOf(headers: IncomingHttpHeaders): bigint | null {
  * Returns etcd's error message if the sender has an incompatible version or another cluster id, or else null.
  */
 export function incompatibility(headers: IncomingHttpHeaders, clusterId: bigint): string | null {
-  // A peer that sends no version predates these headers.
+  // As in etcd, a peer that sends no version headers is assumed to run version 2.0.0.
   const server = headerText(headers, 'X-Server-Version') || '2.0.0';
   const minimum = headerText(headers, 'X-Min-Cluster-Version') || '2.0.0';
   if (compareReleases(server, minClusterVersion) < 0 || compareReleases(minimum, etcdVersion) > 0) {

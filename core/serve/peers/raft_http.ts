@@ -49,7 +49,10 @@ interface RaftHttpParts {
   readonly serverTls: TlsOptions | null;
   /** The TLS options for dialing https peers. */
   readonly clientTls: ConnectionOptions | null;
-  /** The members of the cluster being joined, which are not in this member's log yet. */
+  /**
+   * For a joining member: the peer URLs of the cluster's members, which it needs until its own log lists
+   * them.
+   */
   readonly remotes: ReadonlyMap<NodeId, readonly string[]>;
   readonly log: Log;
 }
@@ -61,7 +64,10 @@ export class RaftHttp implements PeerTransport {
   private readonly raft: RaftRequests;
   private readonly calls: IncomingCalls;
   private readonly peers = new Map<NodeId, RemotePeer>();
-  /** Peers that send messages but are not in the applied membership, least recently seen first. */
+  /**
+   * The URLs of peers that are not in the applied membership, least recently seen first. They come from
+   * joining a cluster or from the headers of incoming requests.
+   */
   private readonly remotes: Map<NodeId, readonly string[]>;
   private handler: PeerHandler | null = null;
   private timer: NodeJS.Timeout | null = null;
@@ -124,9 +130,9 @@ export class RaftHttp implements PeerTransport {
   }
 
   /**
-   * Prunes `remotes`, the senders that are not in the applied membership. Drops those that the membership now
-   * lists or has removed, then keeps only the most recently seen, up to the cluster size. A real leader sends
-   * constantly, so forged senders cannot displace it.
+   * Prunes `remotes`. Drops the peers that the membership now lists or has removed. Of the rest, keeps the
+   * most recently seen, at most as many as the cluster has members. This bounds the effect of forged sender
+   * ids, while a real leader stays because it sends constantly.
    */
   private forgetRemotes(membership: Membership): void {
     const { remotes } = this;
@@ -142,7 +148,8 @@ export class RaftHttp implements PeerTransport {
   }
 
   /**
-   * Tracks a sender that is not in the applied membership. It may be the leader that is sending us the log.
+   * Remembers the URLs of a sender that is not in the applied membership, so that this member can reply. The
+   * sender may be a leader that is bringing this member's log up to date.
    */
   private onSender(foreign: bigint, urls: readonly string[]): void {
     const { id: own, ids } = this.parts.identity;

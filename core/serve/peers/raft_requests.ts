@@ -40,7 +40,7 @@ export class RaftRequests {
     this.parts = parts;
   }
 
-  /** Returns false if `path` is not a Raft path. */
+  /** Serves the request and returns true if `path` is one of the /raft endpoints. Otherwise returns false. */
   handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
     if (path === '/raft/probing') {
       const body = JSON.stringify({ OK: true, Now: new Date().toISOString() });

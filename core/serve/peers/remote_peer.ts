@@ -108,7 +108,10 @@ export class RemotePeer {
     this.isActive = true;
   }
 
-  /** Logs a failure once instead of on every retry. `how` names the connection. */
+  /**
+   * Marks the peer inactive and logs the failure, unless it repeats the previous failure of an inactive peer.
+   * `how` names the connection that failed.
+   */
   private failed(how: string, reason: string): void {
     if (this.stopped || (!this.isActive && reason === this.lastFailure)) return;
     const { log } = this.parts;
@@ -118,7 +121,7 @@ export class RemotePeer {
     this.lastFailure = reason;
   }
 
-  /** Attaches a stream that the peer has requested. */
+  /** Starts sending messages on `response`, the open response to the peer's GET request for a stream. */
   attach(kind: StreamKind, response: ServerResponse): void {
     const { log } = this.parts;
     this.writers[kind].attach(response, () => {
@@ -278,7 +281,7 @@ class StreamReader {
   private async refused(response: IncomingMessage): Promise<string | null> {
     const reply = await readReply(response);
     if (reply?.status === 410) this.parts.onRemoved();
-    // The peer does not know this member yet.
+    // 404 means that the peer does not know this member yet. Retry without logging a failure.
     if (reply?.status === 404) return null;
     return reply === null ? 'no response' : describeRejection(reply);
   }
@@ -295,7 +298,10 @@ class StreamReader {
   }
 }
 
-/** The send buffer limit for a slow peer. Further messages are dropped, as in etcd when 4096 are queued. */
+/**
+ * Once this many bytes are buffered for a slow peer, further messages to it are dropped. etcd drops them once
+ * 4096 messages are queued.
+ */
 const waitingBytesMax = 64 * 1024 * 1024;
 /** A connection that accepts no data for this long is closed (etcd: ConnWriteTimeout). */
 const stalledMsMax = 5000;
@@ -334,7 +340,7 @@ class StreamWriter {
     response.flushHeaders();
   }
 
-  /** Returns false if the message was dropped because the stream is closed or its buffer is full. */
+  /** Sends a message. Returns false if it was dropped because the stream is closed or its buffer is full. */
   write(message: Message): boolean {
     const { response } = this;
     if (response === null || response.writableLength > waitingBytesMax) return false;
@@ -439,7 +445,7 @@ class UrlPicker {
     this.at = 0;
   }
 
-  /** Returns null if the peer has no URLs. */
+  /** Returns the current URL, or null if the peer has no URLs. */
   pick(): string | null {
     return this.urls[this.at % this.urls.length] ?? null;
   }

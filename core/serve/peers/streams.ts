@@ -256,7 +256,7 @@ export function decodePeerMessage(bytes: Uint8Array, ids: NodeIdTable): Message 
   return message;
 }
 
-/** Returns -1 if the message has no type field. */
+/** Reads only the type of an encoded Raft message. Returns -1 if it has no type field. */
 function typeOf(bytes: Uint8Array): number {
   const reader = new ProtobufReader(bytes);
   while (reader.next()) {

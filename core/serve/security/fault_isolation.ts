@@ -23,8 +23,8 @@ interface Connection {
 const current = new AsyncLocalStorage<Connection | null>();
 
 /**
- * Untrusted clients can trigger log lines. To prevent flooding, each distinct line is logged once, up to this
- * many.
+ * The most lines that a `DeduplicatingLog` writes. It also logs each distinct line only once, because
+ * untrusted clients can trigger log lines and could flood the log.
  */
 const linesMax = 100;
 
@@ -95,7 +95,10 @@ function attempt<Result>(connection: Connection, work: () => Result): Result | u
   }
 }
 
-/** Runs `work` in the member's context, regardless of the caller. */
+/**
+ * Runs `work` in the member's error context, even if called on behalf of a connection. Uncaught errors from
+ * the timers and callbacks that `work` starts then count as the member's.
+ */
 export function asMember<Result>(work: () => Result): Result {
   return current.run(null, work);
 }
@@ -113,8 +116,8 @@ export function bindToConnection<Given extends readonly unknown[]>(
 }
 
 /**
- * Handles an uncaught error by failing the current connection. Returns false if the error belongs to the
- * member.
+ * Handles an uncaught error by closing the connection in whose context it was thrown. Returns false, and does
+ * nothing, if it was thrown in the member's context.
  */
 export function handleConnectionError(error: unknown): boolean {
   const connection = current.getStore() ?? null;

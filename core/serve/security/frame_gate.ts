@@ -1,7 +1,6 @@
 /**
- * Filters out HTTP/2 frames of invalid size before they reach Node. In nghttp2 before 1.68.1, as shipped with
- * Node.js 20, such a frame after one that ends the session fails a C assertion and aborts the process
- * (CVE-2026-27135).
+ * Keeps HTTP/2 frames of invalid size from reaching Node. nghttp2 before 1.68.1, as shipped with Node.js 20,
+ * aborts the process if such a frame follows a frame that ends the session (CVE-2026-27135).
  *
  *     socket -> FrameGate (checks each 9-byte frame header) -> node:http2
  *

@@ -1,6 +1,6 @@
 import { compareSync, hashSync } from 'bcryptjs';
 
-/** A bcrypt operation. It takes about 100 ms at cost 10 and doubles with each increment. */
+/** A bcrypt operation. It takes about 100 ms at cost 10, and twice as long for each increment of the cost. */
 export type HashTask =
   | { readonly kind: 'hash'; readonly password: string; readonly cost: number }
   | { readonly kind: 'compare'; readonly password: string; readonly hash: string };

@@ -4,11 +4,12 @@
  *
  * - Adding a user or changing a password: a worker hashes the password. Then the request is submitted, and
  *   `hash` returns the cached result.
- * - Authenticating: the request is submitted, and `matches` records the hash and returns false. A worker
- *   compares the two. Then the request is submitted again, and `matches` returns the real result.
+ * - Authenticating: the request is submitted, and `matches` remembers the user's stored hash and returns
+ *   false. A worker compares the password with that hash. Then the request is submitted again, and `matches`
+ *   returns the real result.
  *
- * The hashes are compatible with etcd's. Only a plaintext password proposed by an etcd 3.4 peer is hashed on
- * the main thread.
+ * The hashes are compatible with etcd's. The main thread hashes only plaintext passwords proposed by an etcd
+ * 3.4 peer, or everything if a worker has failed.
  */
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
@@ -159,10 +160,14 @@ function newPasswordOf(request: ClientRequest): ByteString | null {
   return request.user_add.password ?? emptyByteString;
 }
 
-/** The most bcrypt worker threads. Password operations are rare, and more threads would starve other work. */
+/**
+ * The maximum number of bcrypt worker threads. Password operations are rare, and more threads would starve
+ * other work.
+ */
 const threadsMax = 2;
 /**
- * The queue limit. At 100 ms per task on two threads, the last task finishes within the 7 s request timeout.
+ * The maximum number of queued bcrypt tasks. At 100 ms per task on two threads, the last task finishes within
+ * the 7 s request timeout.
  */
 export const waitingTasksMax = 128;
 
@@ -174,7 +179,7 @@ interface PendingTask {
 
 interface Thread {
   readonly worker: Worker;
-  /** Null while the thread is idle. */
+  /** The task that the thread is running, or null while it is idle. */
   current: (PendingTask & { readonly id: number }) | null;
 }
 

@@ -68,13 +68,16 @@ export class Backend {
   private readonly publishesEagerly: boolean;
   private batch: Batch;
   private locked = false;
-  /** While locked: the length of `tx.writes` when the lock was taken. */
+  /**
+   * While the lock is held: how many of `tx.writes` were made before it was taken. Readers may see only
+   * those.
+   */
   private unlockedWrites = 0;
   private closed = false;
-  /** Commit the batch as soon as the commit in progress is durable. */
+  /** True if the batch must be committed as soon as the commit in progress is durable. */
   private commitWanted = false;
   private defragmentWanted = false;
-  /** Tokens that wait for the commit in progress. */
+  /** The tokens of callers that wait for the commit in progress to become durable. */
   private waitingForDurable: readonly Token[] = [];
 
   private constructor(disk: Disk, path: string, database: Database, options: BackendOptions) {
@@ -98,7 +101,7 @@ export class Backend {
     return new Backend(disk, path, database, options);
   }
 
-  // --- writing
+  // --- Writing and committing batches
 
   /**
    * Takes the batch lock for writes that do not come from a log entry. The transaction is valid until
@@ -128,7 +131,9 @@ export class Backend {
     if (this.batch.tx.pending >= this.operationsMax) this.commit();
   }
 
-  /** Moves completed (unlocked) writes into the read buffers. */
+  /**
+   * Moves writes into the buffers that readers see. Writes made under a lock that is still held stay hidden.
+   */
   private publishWrites(): void {
     const { tx, buffers } = this.batch;
     const { hidesDeletes } = this;
@@ -166,8 +171,8 @@ export class Backend {
   }
 
   /**
-   * Forces a commit, even if only the pre-commit hook writes. The token, if given, completes when everything
-   * written so far is durable.
+   * Commits the batch, after any commit in progress. The pre-commit hook runs first, so its writes are saved
+   * even if the batch was empty. The token, if given, completes when everything written so far is durable.
    */
   commit(token?: Token): void {
     assert(!this.locked && !this.closed, 'cannot commit while the batch lock is held or after close');
@@ -264,8 +269,8 @@ export class Backend {
    */
   close(): void {
     assert(!this.locked, 'cannot close while the batch lock is held');
-    const goesOn = this.database.isReplacing && this.bugs.has('defrag-races-snapshot');
-    this.closed = !goesOn;
+    const staysOpen = this.database.isReplacing && this.bugs.has('defrag-races-snapshot');
+    this.closed = !staysOpen;
   }
 
   // --- reading
@@ -295,14 +300,14 @@ export class Backend {
     return this.database.meta.highWater * this.database.meta.pageBytes;
   }
 
-  /** The size without the pages that can be used again. */
+  /** Size of the database in bytes, excluding free pages. */
   get sizeInUseBytes(): number {
     return this.sizeBytes - this.database.freePages * this.database.meta.pageBytes;
   }
 
   /**
-   * The number of commits whose freed pages cannot be reused yet: the last commit, and those pinned by open
-   * readers.
+   * The number of commits whose freed pages cannot be reused yet. These are the last commit, and older
+   * commits whose pages an open reader still needs.
    */
   get waitingCommits(): number {
     return this.database.waitingCommits;
@@ -536,7 +541,10 @@ export class ReadView implements BackendReader {
 
 /** Changes to one bucket, in key order. */
 class BucketBuffer {
-  /** Injected bug only: the stale first slot left over from the previous batch's buffer. */
+  /**
+   * For the injected bug 'emptied-buffer-returns': the first pair of the previous batch's buffer, which
+   * wrongly reappears.
+   */
   private leftover: { readonly key: ByteString; readonly value: Uint8Array | null } | null = null;
   private keys: ByteString[] = [];
   private values: (Uint8Array | null)[] = [];
@@ -573,7 +581,10 @@ class BucketBuffer {
     return { keys: this.keys, values: this.values, count: this.keys.length };
   }
 
-  /** Injected bug only: returns an empty buffer that retains the old buffer's first slot. */
+  /**
+   * For the injected bug 'emptied-buffer-returns': returns an empty buffer that remembers the old buffer's
+   * first pair.
+   */
   static reused({ keys, values, leftover }: BucketBuffer): BucketBuffer {
     const buffer = new BucketBuffer();
     const [key] = keys;
@@ -581,7 +592,10 @@ class BucketBuffer {
     return buffer;
   }
 
-  /** Injected bug only: merging no writes into an empty buffer resurrects its stale first slot. */
+  /**
+   * For the injected bug 'emptied-buffer-returns': if the buffer is empty, puts the stale pair from the
+   * previous batch back into it.
+   */
   mergeNothing(): void {
     if (this.keys.length > 0 || this.leftover === null) return;
     this.set(this.leftover.key, this.leftover.value);
@@ -614,17 +628,17 @@ const zeroPosition: AppliedPosition = { index: 0, term: 0 };
  * Tracks the consistent index: the Raft index of the last entry whose effects the backend contains. Every
  * commit saves it in the same transaction as the data.
  *
- * An entry's position (index and term) is first only staged. It becomes the position to save when the entry's
- * apply takes the batch lock. If that happened earlier, a commit could save the position without the data,
- * and a restart would skip the entry (etcd issue 13766). For the same reason an entry must take the lock only
- * once, since any unlock can trigger a commit.
+ * Before an entry is applied, `stage` only notes its position (index and term). Commits start saving that
+ * position once the entry takes the batch lock to write. Any earlier, a commit could save the position
+ * without the data, and a restart would skip the entry (etcd issue 13766). For the same reason an entry must
+ * take the lock only once, since any unlock can trigger a commit.
  */
 export class ConsistentIndex implements BackendHooks {
   private staged: AppliedPosition = zeroPosition;
   private promoted: AppliedPosition = zeroPosition;
   /**
-   * The last position written. Skipping an unchanged position keeps an empty commit from writing pages, as in
-   * etcd 3.4.
+   * The position that `onPreCommit` last wrote. It is not written again, so that a commit without other
+   * changes writes no pages, as in etcd 3.4.
    */
   private put: AppliedPosition = zeroPosition;
   private isApplying = false;

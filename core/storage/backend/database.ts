@@ -96,7 +96,10 @@ export class Database {
   private state: FileState;
   private stage: Stage = 'idle';
   private durable: number;
-  /** The pages to write once the first step of a commit is durable. */
+  /**
+   * The pages to write after a commit's first sync. This is the meta page, unless the bug 'meta-before-data'
+   * is injected.
+   */
   private secondStep: readonly PageWrite[] = [];
   private failpoint: Failpoint<BackendSite> = noFailpoint;
   private bugs: BugSwitches = noBugs;
@@ -511,8 +514,8 @@ export class Freelist {
   }
 
   /**
-   * Frees the pending pages of all transactions up to and including `txid`. No state before `txid` may still
-   * be needed.
+   * Makes the pages that transactions up to and including `txid` stopped using available for reuse. Call it
+   * only when no reader or crash recovery needs a state older than `txid`.
    */
   release(txid: number): void {
     // `waiting` is ordered by transaction id.
@@ -548,7 +551,7 @@ function pagesOf(spans: readonly Span[]): number[] {
   return spans.flatMap(({ start, count }) => Array.from({ length: count }, (_, i) => start + i));
 }
 
-// --- compacted copies
+// --- Copying a database without its free pages
 
 /** A whole database file without free pages. */
 class DatabaseImage implements BytesOnDemand {

@@ -54,12 +54,12 @@ export function writePageHeader(bytes: Uint8Array, header: PageHeader): void {
   writeUint32(bytes, 12, header.overflow);
 }
 
-// --- metas
+// --- Meta pages
 
 const magic = 0xed0cdaed;
 const version = 2;
 
-/** The number of bytes covered by the checksum, which directly follows them. */
+/** The number of bytes of a meta that its checksum covers. The checksum is stored directly after them. */
 const checkedBytes = 56;
 const checksumAt = pageHeaderBytes + checkedBytes;
 const metaEnd = checksumAt + 8;

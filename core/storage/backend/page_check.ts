@@ -46,7 +46,7 @@ export function unusedPages(used: Uint8Array): number[] {
 type PageReader = (pageId: number) => Uint8Array;
 
 class PageWalker {
-  /** 1 for each page that is reached. */
+  /** Indexed by page number: 1 if the walk has reached the page, otherwise 0. */
   readonly used: Uint8Array;
   private readonly meta: Meta;
   private readonly read: PageReader;
@@ -136,7 +136,7 @@ export function decodeFreelistPage(bytes: Uint8Array, pageId: number): number[] 
  */
 const countFollows = 0xffff;
 
-// --- one page
+// --- Checking the layout of one page
 
 /** The keys of a page must lie in [low, high). Undefined means unbounded. */
 interface KeyBounds {
@@ -175,7 +175,8 @@ export function checkPage(bytes: Uint8Array, pageId: number, bounds: KeyBounds):
     end += readUint32(bytes, leaf ? element + 8 : element + 4) + (leaf ? readUint32(bytes, element + 12) : 0);
     if (end > bytes.length) throw wrong(`element ${index} within ${bytes.length} bytes`, `end at ${end}`);
   }
-  // bbolt zeroes unused space, so a count or size that lost a bit leaves non-zero bytes here.
+  // The rest of the page must be zero, because bbolt zeroes unused space. Non-zero bytes here reveal an
+  // element count or size that was corrupted to a smaller value.
   const free = sealed ? bytes.length - sealBytes : bytes.length;
   for (let at = end; at < free; at++) {
     if (bytes[at] !== 0) throw wrong(`zeros from byte ${end}`, `${bytes[at]} at byte ${at}`);

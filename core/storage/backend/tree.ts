@@ -81,7 +81,10 @@ export class PageView implements NodeView {
   readonly leaf: boolean;
   readonly count: number;
 
-  /** `bytes`: the page with its overflow, or what follows the header of an inline bucket. */
+  /**
+   * `bytes` is a page including its overflow pages. For an inline bucket, it is the data after the bucket
+   * header.
+   */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
     this.leaf = (readUint16(bytes, 8) & PageFlag.leaf) !== 0;
@@ -384,7 +387,7 @@ export const branchKeysMin = 2;
 
 /** Binary search: the index of the first of keys[0, count) that is >= `key`. */
 export function lowerBound(keys: readonly ByteString[], count: number, key: ByteString): number {
-  // Revisions ascend, so most puts go to the end.
+  // Fast path: most keys are revisions, which ascend, so they belong at the end.
   if (count > 0 && (keys[count - 1] as ByteString) < key) return count;
   let low = 0;
   let high = count;
@@ -580,7 +583,7 @@ export class TreeNode implements NodeView {
 
 // --- all pages in memory
 
-/** A branch or a leaf on its page, with its overflow. */
+/** A branch or leaf node together with the page that stores it, including any overflow pages. */
 export class Page implements BytesOnDemand {
   readonly id: number;
   readonly length: number;

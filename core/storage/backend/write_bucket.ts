@@ -35,7 +35,9 @@ import {
   type WrittenNode,
 } from './tree.ts';
 
-/** bbolt stores a bucket inline in its parent while its size is at most pageBytes / inlinePart. */
+/**
+ * A bucket is stored inline in its parent if its size is at most a page divided by this number, as in bbolt.
+ */
 const inlinePart = 4;
 
 /** bbolt's default fill factor for split pages. Half leaves room for inserts in any order. */
@@ -150,7 +152,10 @@ export class WriteBucket implements BucketReader {
     return bucket;
   }
 
-  /** Writes the modified nodes. Returns the bucket's new value for its parent, or null if nothing changed. */
+  /**
+   * Writes the bucket's modified nodes to new pages (bbolt calls this spilling). Returns the bucket's new
+   * value for its parent, or null if nothing changed.
+   */
   spill(context: SpillContext): Uint8Array | null {
     this.spillOpened(context);
     if (this.node === null) return null;
@@ -223,7 +228,8 @@ function rebalanceChildren(node: TreeNode, context: RebalanceContext): void {
     const child = node.nodes[index];
     const settled =
       child === null || child === undefined || !child.shrunk || !isTooSmall(child, context.pages.pageBytes);
-    // After a merge the later children move one position to the left, so the index must not advance.
+    // A merge or removal moves the later children one position to the left, so advance only if neither
+    // happened.
     if (settled || !mergeAt(node, index, context)) index++;
   }
 }

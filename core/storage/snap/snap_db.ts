@@ -111,8 +111,8 @@ export class SnapDbs {
   }
 
   /**
-   * Removes the backends of snapshots below the applied index, even pinned ones: Raft ignored those
-   * snapshots, or a newer one superseded them. Returns the number removed.
+   * Removes the received backends of snapshots below the applied index, and returns how many. Pinned files
+   * are removed too, because the member is past those snapshots and will never install them.
    */
   purge(appliedIndex: number): number {
     for (const index of this.pins.keys()) if (index < appliedIndex) this.pins.delete(index);

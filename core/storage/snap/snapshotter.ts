@@ -106,8 +106,9 @@ export class Snapshotter {
   }
 
   /**
-   * Removes the oldest files until `keepFiles` remain, and returns their names. Never removes the newest
-   * snapshot with a WAL record, because newer files may have none. The removals need not be durable.
+   * Removes the oldest snapshot files until `keepFiles` remain, and returns their names. It removes only
+   * files older than the newest snapshot with a WAL record, because a restart needs that snapshot. The
+   * removals need not be durable.
    */
   purge(keepFiles = snapshotFilesKept): readonly string[] {
     const names = this.names();
@@ -195,7 +196,7 @@ function framed(data: Uint8Array): Uint8Array {
 
 /**
  * Decodes a `.snap` file. `path` is used only in error messages. The checksum does not cover the outer
- * protobuf message, so that message must be in its canonical encoding. Throws SnapError.
+ * protobuf message, so any non-canonical encoding of that message counts as corruption. Throws SnapError.
  */
 export function decodeSnapFile(bytes: Uint8Array, path: string, ids: NodeIdTable): Snapshot {
   if (bytes.length === 0) throw new SnapError('empty', path, 'a snapshot', 'no bytes');
@@ -229,7 +230,7 @@ function readFrame(bytes: Uint8Array): { readonly crc: number; readonly data: Ui
   return { crc, data };
 }
 
-// --- names
+// --- Snapshot file names
 
 /** The term and index in a `.snap` file's name. */
 interface SnapName {
@@ -248,7 +249,7 @@ export function formatSnapName({ term, index }: SnapName): string {
   return `${hexDigits(term, 16)}-${hexDigits(index, 16)}.snap`;
 }
 
-/** Null if the name is not that of a snapshot file. */
+/** Parses a snapshot file's name. Returns null if it is not `<term>-<index>.snap`. */
 export function parseSnapName(name: string): SnapName | null {
   const match = snapPattern.exec(name);
   if (match === null) return null;
@@ -262,7 +263,7 @@ export function formatSnapDbName(index: number): string {
   return `${hexDigits(index, 16)}.snap.db`;
 }
 
-/** The snapshot's index; null if the name is not that of a received backend. */
+/** Returns the snapshot index in a file name of the form `<index>.snap.db`, or null for any other name. */
 export function parseSnapDbName(name: string): number | null {
   const match = dbPattern.exec(name);
   const index = match === null ? null : Number.parseInt(match[1] ?? '', 16);

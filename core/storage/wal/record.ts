@@ -39,7 +39,7 @@ export function formatSegmentName({ sequence, firstIndex }: SegmentName): string
   return `${hexDigits(sequence, 16)}-${hexDigits(firstIndex, 16)}.wal`;
 }
 
-/** Null if the name is not a segment's. */
+/** Parses a segment's file name. Returns null if it is not `<sequence>-<firstIndex>.wal`. */
 export function parseSegmentName(name: string): SegmentName | null {
   const match = pattern.exec(name);
   if (match === null) return null;
@@ -78,7 +78,10 @@ export class FrameWriter {
     this.crc = crc;
   }
 
-  /** The frames written since the last `clear`: a view, valid until the next write. */
+  /**
+   * Returns the frames written since the last `clear`. The result is a view of the buffer, valid until the
+   * next write.
+   */
   view(): Uint8Array {
     return this.buffer.subarray(0, this.length);
   }
@@ -384,8 +387,8 @@ export type WalErrorKind =
   /** A record's data does not match the CRC chain. */
   | 'crcMismatch'
   /**
-   * A record is truncated or has a zeroed sector in a place where a crash cannot explain it, such as in any
-   * file but the last.
+   * A record is truncated or has a zeroed sector, in a place where a crash cannot cause that. A crash can
+   * tear only the end of the last file.
    */
   | 'torn'
   /** A frame has an invalid length field. */
@@ -396,9 +399,12 @@ export type WalErrorKind =
   | 'gap'
   /** Two metadata records differ. */
   | 'metadataConflict'
-  /** The WAL has no record of the starting snapshot, or its index was never committed. */
+  /**
+   * The WAL has no record of the snapshot that recovery starts from, or the snapshot's index is above the
+   * WAL's commit index.
+   */
   | 'snapshotNotFound'
-  /** The WAL's record of the starting snapshot has a different term. */
+  /** The WAL's record of the snapshot that recovery starts from has a different term. */
   | 'snapshotMismatch';
 
 // etcd's wording for these errors, so that users can search for them.

@@ -81,8 +81,9 @@ function repairAndOpen(
     wal.step(() => disk.sync(copy, options.stepToken));
   }
   if (tail.end < bytes.length) disk.truncate(path, tail.end);
-  // Rewrite and sync the file. A killed process may have left data only in the page cache, and a failed sync
-  // may have left pages marked clean that never reached the disk.
+  // Rewrite and sync the last file, so that everything just recovered is durable. A killed process may have
+  // left data only in the page cache, and a failed sync may have left pages marked clean that never reached
+  // the disk.
   disk.write(path, 0, bytes.subarray(0, tail.end));
   wal.step(() => disk.sync(path, options.stepToken));
   wal.step(() => disk.syncDirectory(directory, options.stepToken));
@@ -149,8 +150,8 @@ function pathOf(directory: string, segment: SegmentName | undefined): string {
 
 /**
  * Returns the snapshots that a member may start from, oldest first: those recorded in the WAL at or below its
- * commit index (etcd: ValidSnapshotEntries). A higher one results from a crash between writing the record and
- * the hard state. Modifies no files. Throws WalError and DiskError.
+ * commit index (etcd: ValidSnapshotEntries). A record above the commit index is left by a crash between
+ * writing the record and writing the hard state. Modifies no files. Throws WalError and DiskError.
  */
 export function validSnapshots(
   disk: Disk,

@@ -52,8 +52,9 @@ interface LastSegment {
 }
 
 /**
- * Reads the segments, which must end with the WAL's last one, without modifying them. Keeps the entries after
- * `base`. If `base` is null, keeps no entries and requires no snapshot record. Throws WalError and DiskError.
+ * Reads and validates the segments, which must end with the WAL's last one, without modifying them. `base` is
+ * the snapshot to start from, and only entries after it are kept. If `base` is null, no entries are kept and
+ * no snapshot record is required. Throws WalError and DiskError.
  */
 export function readLog(
   disk: Disk,
@@ -156,7 +157,7 @@ export class Replay {
    * (etcd: wal.Create).
    */
   private baseFound: boolean;
-  /** Term of the entry at the base's index, 0 if none was read. */
+  /** Term of the entry at the index of the `base` snapshot, or 0 if no such entry was read. */
   private termAtBase = 0;
   private readonly codec: HardStateCodec;
   private path = '';
@@ -186,8 +187,8 @@ export class Replay {
   }
 
   /**
-   * Checks the segment's two header records. They are synced before the file is renamed, so a crash cannot
-   * lose them.
+   * Checks that the segment had its two header records (crc and metadata). They are synced before the file
+   * gets its final name, so a crash cannot explain their absence.
    */
   finishSegment(endOffset: number): void {
     this.offset = endOffset;
@@ -316,8 +317,9 @@ export class Replay {
   }
 
   /**
-   * Applies a snapshot record. A snapshot from the leader replaces a log that lacks its entry or conflicts
-   * with it. The member's own snapshots refer to an entry in the log and change nothing.
+   * Applies a snapshot record. If the log so far ends before the snapshot's entry or has a different term
+   * there, the snapshot came from the leader and replaces the log. Otherwise the log is unchanged, as for the
+   * member's own snapshots.
    */
   private applySnapshot(mark: SnapshotMark): void {
     const { base, entries } = this;

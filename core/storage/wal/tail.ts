@@ -23,9 +23,11 @@ import { frameLength, lengthFieldBytes, parseRecord, type SegmentReader } from '
 export function isTornTail(reader: SegmentReader): boolean {
   const { bytes, offset, damage } = reader;
   if (damage === null) {
-    // The length field is zero but later bytes are not. This is a torn write if the rest of the sector is
-    // zero (a lost sector), or if at least the size of the smallest frame is zero (a failed write followed by
-    // a successful one). A single bit flip can cause neither.
+    // The length field is zero but some later bytes are not. This counts as a torn write in two cases,
+    // neither of which a single bit flip can cause:
+    //
+    // - The rest of the sector is zero: the sector was lost.
+    // - At least `frameBytesMin` bytes are zero: a write failed and a later one succeeded.
     return isZero(bytes, offset, sectorEnd(offset)) || isZero(bytes, offset, offset + frameBytesMin);
   }
   if (bytes.length - offset < lengthFieldBytes) return true;
@@ -101,8 +103,9 @@ interface Bit {
 }
 
 /**
- * Finds a lost bit. Losing a sector that held exactly one set bit looks the same as flipping that bit, and
- * restoring it is safe in both cases. Returns null if the error has another cause.
+ * Finds the one bit whose loss explains a CRC mismatch, if that bit lies in an otherwise zero sector. The
+ * cause may be a bit flip, or the loss of a sector that held exactly one set bit. Restoring the bit is safe
+ * in both cases. Returns null for any other error.
  */
 export function lostBit(reader: SegmentReader): Bit | null {
   const { bytes, offset, damage } = reader;

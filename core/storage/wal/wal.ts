@@ -37,8 +37,9 @@ export interface WalOptions {
   /** The WAL rotates to a new segment at this size. */
   readonly segmentBytes?: number;
   /**
-   * Bytes of zeros to write ahead of the log's end. Default: none. Syncing already allocated bytes avoids a
-   * file system journal commit. Readers treat zeros as the end of the log, because etcd also preallocates.
+   * Bytes of zeros to write ahead of the log's end. Default: none. Later syncs are then cheaper, because
+   * overwriting allocated bytes needs no file system journal commit. Readers treat zeros as the end of the
+   * log, as with etcd's preallocated files.
    */
   readonly preallocationBytes?: number;
   /** Maps 64-bit node ids. Default: a new table. */
@@ -154,7 +155,7 @@ export class Wal {
 
   /**
    * Appends the entries, then the hard state unless it is null or empty. Returns whether responses that
-   * depend on them must wait for a sync. The next sync's completion reports any write error.
+   * depend on them must wait for a sync. A write error is reported when the next sync completes.
    */
   save(hardState: HardState | null, entries: readonly Entry[]): boolean {
     const needsSync = mustSync(hardState, this.hardState, entries.length);
@@ -222,7 +223,10 @@ export class Wal {
     return true;
   }
 
-  /** Submits a sync that must complete before the log is written to again. */
+  /**
+   * Starts an internal sync, which must complete before the WAL writes to disk again. `submit` must request
+   * exactly one sync, with `stepToken`.
+   */
   step(submit: () => void): void {
     this.stepsInFlight++;
     submit();
@@ -239,8 +243,9 @@ export class Wal {
   }
 
   /**
-   * Removes released files, oldest first, until `keepFiles` remain. Returns the number removed. The removals
-   * need not be durable: a file restored by a crash is ignored and purged again.
+   * Removes the oldest files that `release` has marked as obsolete, but keeps at least `keepFiles` files.
+   * Returns the number removed. The removals need not be durable: a file restored by a crash is ignored and
+   * purged again.
    */
   purge(keepFiles = walFilesKept): number {
     const count = Math.max(0, Math.min(this.keptFrom, this.segments.length - keepFiles));

@@ -30,7 +30,7 @@ function refuse(error: AuthErrorName): Decision {
   return { kind: 'refused', error };
 }
 
-// --- enabling auth, and users
+// --- Enabling auth and managing users
 
 export interface UserAdd {
   readonly name: ByteString;
@@ -80,7 +80,7 @@ export function changePassword(state: AuthState, name: ByteString, hashedPasswor
 export function grantRole(state: AuthState, name: ByteString, role: ByteString): Decision {
   const user = state.users.get(name);
   if (user === undefined) return refuse('userNotFound');
-  // The root role needs no record, because its permissions are fixed.
+  // The root role can be granted even if it was never created, because its permissions are built in.
   if (role !== rootName && state.roles.get(role) === undefined) return refuse('roleNotFound');
   if (user.roles.includes(role)) return unchanged;
   const roles = [...user.roles, role].sort(compareStrings);
@@ -99,7 +99,7 @@ function withoutRole(user: User, role: ByteString): User {
   return { ...user, roles: user.roles.filter((granted) => granted !== role) };
 }
 
-// --- roles
+// --- Managing roles
 
 export function addRole(state: AuthState, name: ByteString): Decision {
   if (name.length === 0) return refuse('roleEmpty');

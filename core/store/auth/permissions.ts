@@ -20,8 +20,9 @@ import { type AuthState, isRoot, type Permission, type Role, type User } from '.
 import type { AuthInfo } from './tokens.ts';
 
 /**
- * Caches each user's merged permissions. An entry is computed on the user's first request after a change,
- * because there may be many users and many changes.
+ * Checks users' key permissions, and caches each user's permissions merged over all its roles. An entry is
+ * computed only on the user's first request after an auth change, because recomputing all users on every
+ * change would be slow.
  */
 export class PermissionCache {
   private state: AuthState | null = null;
@@ -70,7 +71,8 @@ export class PermissionCache {
 }
 
 /**
- * Returns the auth error, or null if the user has the root role. As in etcd, the token's revision is ignored.
+ * Checks for admin rights. Returns null if auth is disabled or the user has the root role, and otherwise the
+ * auth error. As in etcd, an old auth revision in `info` is accepted.
  */
 export function checkAdmin(state: AuthState, info: AuthInfo | null): AuthErrorName | null {
   if (!state.enabled) return null;
@@ -162,8 +164,8 @@ export class IntervalUnion {
   }
 
   /**
-   * Whether the union contains every key of the interval. For an empty interval (high <= low) only `low` is
-   * checked; etcd's result for one depends on the shape of its interval tree.
+   * Whether the union contains every key of the interval. For an empty interval (high <= low), only `low` is
+   * checked. etcd's result in that case depends on the shape of its interval tree.
    */
   contains({ low, high }: Interval): boolean {
     const part = this.partFrom(low);

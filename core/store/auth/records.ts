@@ -16,7 +16,7 @@ import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /** The permission types, in the order of their protobuf enum values. */
 export const permissionTypes = ['READ', 'WRITE', 'READWRITE'] as const;
-/** An unknown enum value is preserved as a number and grants nothing. */
+/** What a permission allows. An unknown enum value is preserved as a number and grants nothing. */
 export type PermissionType = (typeof permissionTypes)[number] | number;
 
 /**

@@ -89,7 +89,7 @@ export class AuthStore {
     return state;
   }
 
-  // --- mutations, called at apply time
+  // --- Changing users and roles, called when a log entry is applied
 
   /** Enables auth. Fails unless the user root exists and has the role root. */
   enable(): AuthErrorName | null {
@@ -148,9 +148,11 @@ export class AuthStore {
   }
 
   /**
-   * All mutations go through here. `lockForApply` saves the consistent index with the change. Without that, a
-   * restart would replay the change and this member's auth revision would get ahead of the others' (etcd
-   * issue 11651).
+   * Carries out a decision from operations.ts, and returns its error or null. All mutations go through here.
+   *
+   * `lockForApply` saves the index of the applied entry together with the change. Without that, a restart
+   * would replay the change and this member's auth revision would get ahead of the others' (etcd issue
+   * 11651).
    */
   private applyDecision(decision: operations.Decision): AuthErrorName | null {
     if (decision.kind === 'refused') return decision.error;
@@ -166,7 +168,7 @@ export class AuthStore {
     return null;
   }
 
-  // --- queries
+  // --- Reading users and roles
 
   get enabled(): boolean {
     return this.state.enabled;
@@ -261,9 +263,10 @@ export class AuthStore {
   }
 
   /**
-   * First step of Authenticate. It runs after a read index, outside the log because hashing is slow. Returns
-   * the auth revision. If the revision differs once `authenticate` is applied, the password may have changed
-   * and the caller must start over.
+   * First step of Authenticate: checks the password, outside the log because hashing is slow. Call it after a
+   * read index, so that the stored password is current. Returns the current auth revision. If the revision
+   * has changed by the time `authenticate` is applied, the password may have changed too, and the caller must
+   * start over.
    */
   checkPassword(name: ByteString, password: ByteString): AuthResult<number> {
     if (!this.state.enabled) return refusedWith('authNotEnabled');
@@ -302,9 +305,9 @@ export class AuthStore {
   }
 
   /**
-   * Resolves an incoming request's token to its user and to the auth revision that is checked when the
-   * request is applied. The result's value is null if auth is disabled or there is no token. A later
-   * permission check rejects a missing token if the request needs one.
+   * Resolves an incoming request's token to a user and an auth revision. Both are checked when the request is
+   * applied. The result's value is null if auth is disabled or there is no token. A missing token is not an
+   * error here: the permission check rejects it later if the request needs one.
    */
   authInfo(token: ByteString | undefined, nowNs: number): AuthResult<AuthInfo | null> {
     if (!this.state.enabled || token === undefined) return noUser;

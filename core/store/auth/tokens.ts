@@ -10,8 +10,8 @@ import type { Random } from '../../ports.ts';
 import { authOk, type AuthResult, refusedWith } from './errors.ts';
 
 /**
- * A request's user, and the auth revision when the member accepted the request. Both go into the Raft entry
- * and are checked when it is applied.
+ * A request's user, and the auth revision when the member accepted the request (for a JWT: when the token was
+ * issued). Both go into the Raft entry and are checked when it is applied.
  */
 export interface AuthInfo {
   readonly username: ByteString;
@@ -25,7 +25,10 @@ export interface TokenGrant {
   readonly revision: number;
   /** Raft index of the Authenticate request. */
   readonly index: number;
-  /** The random prefix from that request, so that all members derive the same token. Empty for JWTs. */
+  /**
+   * The random letters carried by the Authenticate entry, so that all members derive the same token. Empty
+   * for JWTs.
+   */
   readonly simpleToken: ByteString;
   /** Current time on this member's clock. */
   readonly nowNs: number;

@@ -30,8 +30,9 @@ export interface LeaseState extends Lease {
   remainingTtl: number;
   expiryMs: number;
   /**
-   * How many checkpoints this member has proposed for the lease as leader, and how many of those are known to
-   * be applied or lost.
+   * `checkpointsTaken` counts the checkpoints that this member has proposed for the lease as leader.
+   * `checkpointsSettled` counts those known to be applied or lost. While they differ, a checkpoint is in
+   * flight and a renewal must go through the log.
    */
   checkpointsTaken: number;
   checkpointsSettled: number;
@@ -70,8 +71,8 @@ export function compareLeaseIds(a: LeaseId, b: LeaseId): number {
 }
 
 /**
- * The minimum TTL in seconds: 1.5 election timeouts, rounded up, so that a lease survives a leader change
- * (etcd: minTTL).
+ * The minimum lease TTL in seconds: 1.5 election timeouts, rounded up, so that a lease survives a leader
+ * change (etcd: minTTL).
  */
 export function minimumTtl(electionTicks: number, heartbeatIntervalMs: number): number {
   return Math.ceil((Math.floor((3 * electionTicks) / 2) * heartbeatIntervalMs) / 1000);

@@ -116,9 +116,12 @@ export class Lessor implements LeaseAttachments {
     return lease;
   }
 
-  // --- applied from the log, identically on every member
+  // --- Applying log entries, identically on every member
 
-  /** Adds a lease of `ttl` seconds, but at least `minTtl`. Only the primary uses `nowNs`. */
+  /**
+   * Adds a lease of `ttl` seconds, but at least `minTtl`. `nowNs` is used only on the leader, to set the
+   * expiry.
+   */
   grant(id: LeaseId, ttl: number, nowNs: number): Lease | GrantError {
     if (id === noLease) return 'not-found';
     if (ttl > leaseTtlSecondsMax) return 'ttl-too-large';
@@ -194,7 +197,7 @@ export class Lessor implements LeaseAttachments {
     this.leases.get(id)?.keys.delete(key);
   }
 
-  // --- expiry tracking on the primary
+  // --- Tracking expiry, only on the leader (the primary lessor)
 
   /**
    * Starts tracking lease expiry, which makes this lessor the primary. Call it when the leader has applied
@@ -207,8 +210,8 @@ export class Lessor implements LeaseAttachments {
     spreadPileUps(this.leases.values(), expiryClockMs(nowNs), (lease, byMs) => {
       this.restart(this.leases.get(lease.id) as LeaseState, nowNs, extendNs + byMs * nsPerMs);
     });
-    // Injected bug: a new leader schedules no checkpoints. All later leaders then restart a lease from the
-    // first leader's last checkpoint (etcd pull request 13508).
+    // Injected bug: a new leader schedules no checkpoints. Each later leader then restarts a lease with the
+    // same old remaining TTL (etcd pull request 13508).
     if (this.bugs.has('checkpoints-end')) this.dueCheckpoints.clear();
   }
 
@@ -267,8 +270,9 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Completes a renewal after the checkpoint that `renew` requested was applied. Meanwhile the lease may have
-   * been revoked, revoked and granted again (etcd issue 20616), or checkpointed again.
+   * Completes a renewal after the checkpoint that `renew` requested was applied. It checks the lease again,
+   * because meanwhile the lease may have been revoked, replaced by a new lease with the same id (etcd issue
+   * 20616), or checkpointed again.
    */
   finishRenewal({ lease, checkpointsTaken }: PendingRenewal, nowNs: number): Renewal {
     const present = this.leases.get(lease.id);
@@ -284,9 +288,9 @@ export class Lessor implements LeaseAttachments {
   }
 
   /**
-   * Returns the expired leases to revoke through the log, earliest first. Call it every
-   * `leaseCheckIntervalMs`. A proposal may be lost, so a lease that still exists after `leaseRevokeRetryMs`
-   * is returned again. Empty unless this lessor is the primary.
+   * Returns the expired leases to revoke through the log, earliest first, up to the revoke rate limit. Call
+   * it every `leaseCheckIntervalMs`. A proposal may be lost, so a lease that still exists after
+   * `leaseRevokeRetryMs` is returned again. Empty unless this member is the leader.
    */
   takeExpired(nowNs: number): LeaseId[] {
     const limit = (leaseRevokesPerSecond * leaseCheckIntervalMs) / 1000;
@@ -311,7 +315,8 @@ export class Lessor implements LeaseAttachments {
     for (; due !== undefined && due.atMs <= nowMs; due = this.dueCheckpoints.first) {
       if (taken.length === this.checkpointBatchMax) break;
       const lease = this.leases.get(due.id) as LeaseState;
-      // Reschedule in case the proposal is lost. Applying it resets the interval.
+      // Schedule the next checkpoint now, in case this proposal is lost. If it is applied, `checkpoint`
+      // reschedules again.
       this.dueCheckpoints.set(due.id, nowMs + this.checkpointIntervalMs);
       const remaining = Math.ceil((lease.expiryMs - nowMs) / 1000);
       if (remaining <= 0) this.dueCheckpoints.delete(due.id);
@@ -323,7 +328,7 @@ export class Lessor implements LeaseAttachments {
     return taken;
   }
 
-  // --- reading
+  // --- Reading leases
 
   /** Whether the lease exists. */
   has(id: LeaseId): boolean {
@@ -351,7 +356,10 @@ export class Lessor implements LeaseAttachments {
     return { kind: 'alive', ttl, grantedTtl: lease.ttl, keys: withKeys ? keysOf(lease) : [] };
   }
 
-  /** For audits: describes an inconsistency in the expiry heaps, or returns null. */
+  /**
+   * For invariant checkers: describes an inconsistency in the expiry or checkpoint heap, or returns null if
+   * there is none.
+   */
   findInconsistency(): string | null {
     if (this.expiries.size !== (this.primary ? this.leases.size : 0))
       return 'the expiry heap does not have exactly one entry per lease';
@@ -387,7 +395,7 @@ export type Renewal =
 /** A renewal that waits for its checkpoint. */
 export interface PendingRenewal {
   readonly lease: Lease;
-  /** Number of checkpoints issued for the lease before this renewal. */
+  /** Number of checkpoints that this member had proposed for the lease before this renewal. */
   readonly checkpointsTaken: number;
 }
 
@@ -430,7 +438,7 @@ function spreadPileUps(
   delay: (lease: Lease, byMs: number) => void,
 ): void {
   const sorted = [...leases].sort(compareExpiries);
-  // With so few leases, no second can exceed the limit.
+  // Too few leases to exceed the revoke rate limit, even if all expire in the same second.
   if (sorted.length < leaseRevokesPerSecond) return;
   let windowStartMs = -Infinity;
   let windowEndMs = -Infinity;

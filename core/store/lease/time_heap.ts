@@ -21,7 +21,7 @@ export class TimeHeap {
     return this.items[0];
   }
 
-  /** For audits: whether the heap property holds. */
+  /** For invariant checkers: whether no item is due before its parent in the heap. */
   get isInOrder(): boolean {
     return this.items.every((item, at) => at === 0 || (this.items[(at - 1) >> 1] as Item).atMs <= item.atMs);
   }

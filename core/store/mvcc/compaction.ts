@@ -83,7 +83,10 @@ function begin(state: StoreState, { revision, previous }: Compaction): Compactio
   };
 }
 
-/** The first revision whose tombstones are kept: the compact revision, unless a bug is injected. */
+/**
+ * The lowest revision whose tombstones a compaction keeps. It is the compact revision, or one higher with an
+ * injected bug.
+ */
 function tombstonesFrom({ bugs }: StoreState, compactRevision: number): number {
   const dropsItsOwn = bugs.has('compaction-drops-tombstone') || bugs.has('compaction-forgets-revision');
   return dropsItsOwn ? compactRevision + 1 : compactRevision;
@@ -110,7 +113,7 @@ function scan(
       history !== undefined && keeps(history, stored.revision, compaction.revision, keptTombstones);
     if (!kept) removed.push(key);
     // Normally only the kept entries are hashed. If no key exists at the compact revision, etcd hashes every
-    // entry that the previous compaction left, and so does this (see `hashKv` in store.ts).
+    // entry that the previous compaction left, so detcd does too (see `hashKv` in store.ts).
     progress.hasher.add(key, value, stored, () => kept || !progress.keysExist);
     progress.next = `${key}\0` as ByteString;
     return scanned < entriesMax;

@@ -38,10 +38,16 @@ export interface KeyIndex {
   version: number;
   /** Lease of the newest put; `noLease` if the key does not exist now. */
   lease: LeaseId;
-  /** Hash of the current pair, so that the state digest can subtract it without reading the pair. */
+  /**
+   * The two halves of the current pair's hash. They are kept so that a later write can subtract the pair from
+   * the `StateDigest` without reading it.
+   */
   hashLow: number;
   hashHigh: number;
-  /** The newest pair that was recently read or written. See PairCache. */
+  /**
+   * The key's cached pair, or null. It is managed by `PairCache`, and may be older than the key's current
+   * pair.
+   */
   cached: KeyValue | null;
 }
 
@@ -203,8 +209,8 @@ export class TreeIndex {
   }
 
   /**
-   * Like `insert`, but about three times faster for bulk loads. The key can be found immediately, but is
-   * visited only after `sortKeys`.
+   * Like `insert`, but about three times faster for bulk loads. `find` sees the key immediately, but range
+   * scans see it only after `sortKeys`.
    */
   insertUnsorted(key: ByteString): KeyIndex {
     const index = newKeyIndex();

@@ -31,8 +31,8 @@ import { type CompactionSite, type LeaseAttachments, newStoreState, type StoreSt
 import { addPut, addTombstone, isLive } from './key_index.ts';
 
 /**
- * Builds the state in one pass over the backend's revisions, and requeues an unfinished compaction. Throws
- * MvccError.
+ * Builds the store's in-memory state in one pass over the backend's revisions, and requeues an unfinished
+ * compaction. Throws MvccError.
  */
 export function restoreState(
   backend: Backend,
@@ -72,7 +72,7 @@ export function restoreState(
   if (scheduled > finished) {
     state.compactions.push({ revision: scheduled, previous: finished, resumed: true, progress: null });
   }
-  // Attach keys to leases only now, when it is known which pairs are live.
+  // Attach keys to leases only after the replay, when each key's final lease is known.
   state.index.visitLive((key, index) => {
     if (index.lease !== noLease) leases.attach(index.lease, key);
   });

@@ -175,7 +175,7 @@ export function writeLease(writer: ProtobufWriter, field: number, lease: LeaseId
 
 const varintBytes = new Uint8Array(10);
 
-/** Writes a lease id even when it is 0, as a oneof member needs. */
+/** Writes a lease id as an int64 field, even if it is 0. */
 function writeLeaseAlways(writer: ProtobufWriter, field: number, lease: LeaseId): void {
   let rest = BigInt.asUintN(64, lease);
   let length = 0;
@@ -189,7 +189,7 @@ export function readLease(reader: ProtobufReader): LeaseId {
   return BigInt.asIntN(64, reader.uint64());
 }
 
-// --- revisions
+// --- Revisions and their bucket keys
 
 /**
  * One change to the store: `main` counts transactions that changed something, `sub` the changes within one.
@@ -313,9 +313,9 @@ export class MvccError extends Error {
   }
 }
 
-// --- comparing members
+// --- Hashes for checking that members have the same data
 
-/** Members with the same `compactRevision` and `revision` must have the same `hash`. */
+/** A HashKV result. Members with the same `compactRevision` and `revision` must have the same `hash`. */
 export interface KvHash {
   readonly hash: number;
   /** The last compact revision, or -1. Entries that this compaction deletes are not hashed. */

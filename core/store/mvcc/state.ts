@@ -43,7 +43,7 @@ export interface StoreState {
   readonly bugs: BugSwitches;
   /** Revision of the last finished write transaction that changed something. */
   revision: number;
-  /** The oldest readable revision. */
+  /** The oldest readable revision, or -1 if the store was never compacted. */
   compactRevision: number;
   /** The last compaction whose deletions are finished. Below `compactRevision` while one is in progress. */
   finishedCompactRevision: number;
@@ -129,7 +129,7 @@ export const compactionSites = [
 
 export type CompactionSite = (typeof compactionSites)[number];
 
-// --- reading
+// --- Reading ranges at a revision
 
 /** A readable view: the store, or a write transaction that sees its own changes. */
 export interface ReadView {

@@ -123,7 +123,7 @@ export class MvccStore implements ReadView {
     return this.state.compactRevision;
   }
 
-  // --- reading
+  // --- Reading keys and history
 
   range(range: KeyRange, options: RangeOptions = {}): RangeResult {
     this.checkNotWriting();
@@ -166,7 +166,7 @@ export class MvccStore implements ReadView {
     assert(this.state.batch === null, 'reads must go through the open write transaction');
   }
 
-  // --- writing
+  // --- Writing and compacting
 
   /**
    * Starts a write transaction and takes the backend's apply lock. Only one may be open. The caller must call
@@ -177,16 +177,17 @@ export class MvccStore implements ReadView {
   }
 
   /**
-   * Makes older revisions unreadable immediately; `compactStep` deletes them later. The result does not
-   * depend on earlier compactions. Returns an error, or null on success.
+   * Makes the revisions before `revision` unreadable immediately. `compactStep` deletes them later. Returns
+   * `compacted` or `future` if `revision` is out of range, and otherwise null. It does not wait for an
+   * earlier compaction to finish.
    */
   compact(revision: number): RevisionError | null {
     return scheduleCompaction(this.state, revision);
   }
 
   /**
-   * True while deletions are pending, which is possible right after opening or restoring. Call `compactStep`
-   * every `compactionPauseMs` until it is false.
+   * True while a compaction still has entries to delete. That can be so right after opening or restoring, if
+   * a compaction was interrupted. Call `compactStep` every `compactionPauseMs` until it is false.
    */
   get compacting(): boolean {
     return this.state.compactions.length > 0;
@@ -205,7 +206,7 @@ export class MvccStore implements ReadView {
     return this.state.finishedCompactRevision;
   }
 
-  // --- comparing members
+  // --- Hashes for checking that members have the same data
 
   /**
    * Constant-time fingerprint of the current state, from 0 to 2^53 - 1. It must be equal on members at the
@@ -226,7 +227,10 @@ export class MvccStore implements ReadView {
     return hashKv(backend, index, this.compactRevision, revision === 0 ? this.currentRevision : revision);
   }
 
-  /** The HashKV just before each of the last `compactionHashesKept` compactions, oldest first. */
+  /**
+   * For each of the last `compactionHashesKept` compactions, the hash of the history up to its revision,
+   * taken while it ran. Oldest first. Compactions that were resumed after a restart have none.
+   */
   get compactionHashes(): readonly KvHash[] {
     return this.state.compactionHashes;
   }

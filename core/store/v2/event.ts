@@ -67,8 +67,8 @@ export function bareNode(key: ByteString, modifiedIndex: number, createdIndex: n
 }
 
 /**
- * Builds the view of a node and its descendants from any tree representation. It is iterative, because
- * directories can nest arbitrarily deep.
+ * Builds the view of a node and its descendants from any tree representation. `viewOf` converts one node and
+ * `below` returns its children. It does not recurse, because directories can nest arbitrarily deep.
  */
 export function viewTree<From>(
   root: From,

@@ -90,8 +90,9 @@ type MembershipWrite =
 const attributesPattern = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * Returns the membership change that an unconditional PUT represents, or null. etcd routes such a write
- * through its membership, which then updates the tree. Attributes of a removed member are dropped.
+ * If the request is an unconditional PUT of the cluster version or of a member's attributes, returns that
+ * membership change. Otherwise returns null. As in etcd, the caller applies such a write to the membership,
+ * which then updates the v2 tree.
  */
 export function membershipWriteOf(request: V2Request): MembershipWrite | null {
   const { method, path, val, prevExist, prevIndex, prevValue } = request;

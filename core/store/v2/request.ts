@@ -129,9 +129,9 @@ const methods: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE', 'QGET', '
 /**
  * Whether a normal entry's data is a v2 request. Any other non-empty data is an InternalRaftRequest.
  *
- * etcd treats whatever fails to decode as an InternalRaftRequest as v2. The two are unambiguous: field 2 is
- * the method name in a v2 request and a nested message in the other. None of the five logged method names
- * parses as that message, because each has a wrong wire type or is truncated.
+ * etcd treats data as v2 if it fails to decode as an InternalRaftRequest. Checking the method name is
+ * equivalent: field 2 is the method name in a v2 request, but a nested message in an InternalRaftRequest, and
+ * none of the five logged method names parses as such a message.
  */
 export function isV2Request(data: Uint8Array): boolean {
   try {
@@ -145,8 +145,8 @@ export function isV2Request(data: Uint8Array): boolean {
 }
 
 /**
- * Returns field 2 (a v2 request's method) if the message starts with it, or with field 1 and then it.
- * Otherwise returns null. This cheaply rules out most entries that are not v2 requests.
+ * Returns field 2, which is a v2 request's method, if no field other than field 1 precedes it. Otherwise
+ * returns null. This cheaply rules out most entries that are not v2 requests.
  */
 function firstText(reader: ProtobufReader): ByteString | null {
   if (!reader.next()) return null;
@@ -203,7 +203,8 @@ export function readV2(store: V2Store, given: V2Request, nowNs: bigint): V2ReadR
   const { path, recursive, stream, wait, since } = request;
   if (!wait) return toResult(() => store.get(path, recursive, nowNs));
   try {
-    // Rounding above 2^53 is harmless, because the value still exceeds every real index.
+    // `Number(since)` may round a value above 2^53. That is harmless, because the result still exceeds every
+    // real index.
     return { kind: 'watcher', watcher: store.watch(path, { recursive, stream, sinceIndex: Number(since) }) };
   } catch (error) {
     return toErrorResult(error);

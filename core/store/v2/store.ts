@@ -146,8 +146,8 @@ export class V2Store {
    */
   update(path: ByteString, options: Expiry & { readonly value: ByteString }, nowNs: bigint): V2Event {
     const clean = cleanPath(path);
-    // etcd 3.4 counts two failures as `updateSuccess`: a read-only path, and a value for a directory. Do the
-    // same, because snapshots include the counters.
+    // etcd 3.4 counts two kinds of failure as `updateSuccess`: updating a read-only path, and giving a
+    // directory a value. Do the same, because snapshots include the counters.
     this.refuseReadOnly(clean, 'updateSuccess');
     const node = this.find(clean, 'updateFail');
     if (isDirectory(node) && options.value !== '') throw this.refused('updateSuccess', V2Code.notFile, clean);
@@ -286,7 +286,8 @@ export class V2Store {
     if (!('kind' in made)) return made;
     if (made.kind === 'taken') throw this.refused(counter, V2Code.nodeExist, wanted.path);
     if (made.kind === 'isDirectory') throw this.refused(counter, V2Code.notFile, wanted.path);
-    // Only a create gets here, because a set looks up the path first. etcd also counts it as a failed set.
+    // An ancestor is a file. Only `create` gets here, because `set` has already looked up the path. etcd
+    // counts this as both a failed create and a failed set.
     this.stats.add('setsFail');
     throw this.refused(counter, V2Code.notDir, made.at);
   }

@@ -355,7 +355,10 @@ export function sortedChildren(node: DirectoryNode): readonly (readonly [ByteStr
 const durationMax = (1n << 63n) - 1n;
 const durationMin = -(1n << 63n);
 
-/** Remaining seconds, rounded up; negative once expired. Clamped to the range of a Go duration (2^63 ns). */
+/**
+ * Remaining seconds, rounded up. Zero or negative once expired. Clamped to the range of a Go duration (2^63
+ * ns).
+ */
 function ttlSeconds(expireNs: bigint, nowNs: bigint): number {
   const left = expireNs - nowNs;
   const duration = left > durationMax ? durationMax : left < durationMin ? durationMin : left;
@@ -400,13 +403,16 @@ export function postOrderNodes(whole: TreeNode): readonly TreeNode[] {
   return found.reverse();
 }
 
-/** Offset that makes every RFC 3339 time positive, so that the padded digits sort chronologically. */
+/**
+ * Added to expiry times in `sortKey`. It makes every RFC 3339 time positive, so that the zero-padded digits
+ * sort chronologically.
+ */
 const offsetNs = 100_000_000_000_000_000_000n;
 const digits = 22;
 
 /**
- * The nodes with a TTL, earliest expiry first. Ties are ordered by path. In etcd they depend on the heap's
- * history, which may differ between members.
+ * The nodes with a TTL, earliest expiry first. Ties are ordered by path. In etcd, the order of ties depends
+ * on its heap's history and may differ between members.
  */
 class Expiries {
   private readonly paths = new SortedMap<string, ByteString>();

@@ -22,14 +22,14 @@ import { cleanPath, isHiddenBelow, pathsDownTo } from './tree.ts';
 export interface WatchOptions {
   readonly recursive: boolean;
   readonly stream: boolean;
-  /** The first index of interest. */
+  /** The watch receives only events at or after this store index. */
   readonly sinceIndex: number;
 }
 
 /** Dispatches events to watchers and records them in the history. */
 export class WatcherHub {
   readonly history = new EventHistory();
-  /** By path, the oldest watcher first. */
+  /** The watchers of each path, oldest first. */
   private readonly watchers = new Map<ByteString, Set<V2Watcher>>();
   private watching = 0;
 
@@ -144,7 +144,11 @@ export class V2Watcher {
     this.onReady?.();
   }
 
-  /** Called by the hub to deliver an event. Returns false if the event does not match. */
+  /**
+   * Queues the event if it matches this watcher, and returns whether it matched. If the queue is full, ends
+   * the watcher instead. `ownPath` is true if the event is for the watched path itself, and `deleted` if it
+   * deleted the watched node.
+   */
   offer(event: V2Event, ownPath: boolean, deleted: boolean): boolean {
     const wanted = (this.recursive || ownPath || deleted) && eventIndex(event) >= this.sinceIndex;
     if (!wanted || this.removed) return false;
@@ -165,7 +169,7 @@ export class V2Watcher {
   }
 }
 
-/** Events that etcd keeps for watches that start in the past. */
+/** The number of events kept for watches that start in the past, as in etcd. */
 export const historyCapacity = 1000;
 
 /** The ring buffer as stored in a snapshot. */
@@ -175,7 +179,7 @@ export interface HistoryState {
   readonly size: number;
   /** Slot of the oldest event. */
   readonly front: number;
-  /** Slot of the next event. */
+  /** The slot in which the next event will be stored. */
   readonly back: number;
   readonly startIndex: number;
   readonly lastIndex: number;

@@ -11,7 +11,10 @@ export interface WatchCreateRequest {
   readonly key: ByteString;
   /** Absent or empty: this key alone. "\0": every key >= `key`. Otherwise keys in [key, range_end). */
   readonly range_end?: ByteString;
-  /** First revision of interest, past or future; absent or 0: from now on. */
+  /**
+   * The first revision to watch, which may be in the past or the future. If absent or 0, the watch starts
+   * with the next change.
+   */
   readonly start_revision?: number;
   /** If true, the watcher periodically gets an empty response that reports its progress. */
   readonly progress_notify?: boolean;

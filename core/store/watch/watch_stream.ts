@@ -58,7 +58,7 @@ export class WatchStream implements WatcherOutput {
     this.nextProgressNs = nowNs + this.progressIntervalNs;
   }
 
-  // --- the client's requests
+  // --- Handling the client's create, cancel and progress requests
 
   /**
    * Whether the stream can handle another request. False while its buffer of create and cancel responses is
@@ -83,7 +83,7 @@ export class WatchStream implements WatcherOutput {
    * The caller must check permissions first, and call `refuse` instead if they are missing.
    */
   create(request: WatchCreateRequest): number | null {
-    // An empty key means the lowest key.
+    // An empty key stands for the lowest possible key, "\0".
     const key = request.key.length === 0 ? ('\0' as ByteString) : request.key;
     const range = keyRange(key, request.range_end);
     const startRevision = request.start_revision ?? 0;
@@ -201,7 +201,7 @@ export class WatchStream implements WatcherOutput {
     }
   }
 
-  // --- the queue
+  // --- Queueing and dequeueing responses
 
   private control(watchId: number, fields: Partial<WatchResponse>): void {
     assert(this.acceptsRequests, 'a request came while the control buffer was full');
@@ -273,8 +273,8 @@ export class WatchStream implements WatcherOutput {
 }
 
 /**
- * Caches each event's version with `prev_kv`. Watchers that share an event then share its previous value, so
- * it is read from the backend only once.
+ * Maps an event to its copy that includes `prev_kv`. Watchers that share an event then share the copy, so the
+ * previous value is read from the backend only once.
  */
 const eventsWithPrevious = new WeakMap<WatchEvent, WatchEvent>();
 
@@ -311,7 +311,7 @@ const WatchErrors = {
   negativeRevision: fromText('etcdserver: mvcc: required revision has been compacted'),
 } as const;
 
-// --- one watcher
+// --- The state of one watcher
 
 /**
  * The state of a watcher.
@@ -349,7 +349,10 @@ export interface Watcher extends WatcherOptions {
    */
   minRevision: number;
   state: WatcherState;
-  /** No events were sent since the last progress interval began. */
+  /**
+   * True if no events were sent in the current progress interval. Only such watchers get a periodic progress
+   * notification.
+   */
   silent: boolean;
 }
 

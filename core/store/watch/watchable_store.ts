@@ -64,7 +64,7 @@ export class WatchableStore implements WatchHost {
     this.seenRevision = source.currentRevision;
   }
 
-  // --- streams
+  // --- Opening and polling clients' watch streams
 
   /** Opens a stream for a client. `random` jitters its progress notifications. */
   openStream(nowNs: number, random: Random): WatchStream {
@@ -99,7 +99,7 @@ export class WatchableStore implements WatchHost {
     for (const stream of this.streams) stream.tickProgress(nowNs);
   }
 
-  // --- watchers
+  // --- Adding watchers and changing their state
 
   add(watcher: Watcher): void {
     const { currentRevision } = this.source;
@@ -129,7 +129,10 @@ export class WatchableStore implements WatchHost {
     (state === 'synced' ? this.synced : this.unsynced).add(watcher);
   }
 
-  /** Makes the watcher a victim and holds the events that its stream had no room for. */
+  /**
+   * Holds the events that the watcher's stream had no room for, and puts the watcher in the `victim` state
+   * until `syncVictims` delivers them.
+   */
   private keep(watcher: Watcher, batch: EventBatch): void {
     this.remove(watcher);
     watcher.state = 'victim';
@@ -162,7 +165,10 @@ export class WatchableStore implements WatchHost {
     yield* this.victims.keys();
   }
 
-  /** For audits: describes an inconsistency in the watcher range trees, or returns null. */
+  /**
+   * For invariant checkers: describes an inconsistency in the interval trees that index the watchers, or
+   * returns null.
+   */
   findInconsistency(): string | null {
     return this.synced.isInOrder && this.unsynced.isInOrder ? null : 'a watcher range tree is inconsistent';
   }
@@ -183,8 +189,9 @@ export class WatchableStore implements WatchHost {
 
   /**
    * Handles the replacement of the key-value store by a snapshot. All up-to-date watchers become unsynced, so
-   * that they read the skipped revisions from history. Each first advances past the revisions that it has
-   * already seen. Otherwise a compaction of those revisions would cancel it.
+   * that they read the skipped revisions from history. Each watcher's `minRevision` first moves past the
+   * revisions from before the snapshot. Otherwise it would be canceled if those revisions have been
+   * compacted.
    */
   onRestore(): void {
     for (const watcher of this.synced.watchers()) {
@@ -195,11 +202,11 @@ export class WatchableStore implements WatchHost {
     this.seenRevision = this.source.currentRevision;
   }
 
-  // --- catching up
+  // --- Catching up watchers that lag behind
 
   /**
-   * Runs one catch-up round for watchers that lag behind the store. Each watcher in the round either catches
-   * up or advances by one batch of revisions.
+   * Runs one catch-up round for watchers that lag behind the store. Each watcher in the round gets at most
+   * `batchRevisionsMax` revisions of events. It becomes synced if that was all and its stream had room.
    */
   syncUnsynced(): void {
     if (this.unsynced.size === 0) return;
@@ -270,12 +277,12 @@ export class WatchableStore implements WatchHost {
     }
   }
 
-  // --- progress
+  // --- Progress notifications
 
   /**
-   * Returns the revision for a progress notification: the one up to which all these watchers have all their
-   * events. Returns null if one of them lags or starts in the future. The caller must queue the notification
-   * behind the events, so that it cannot overtake them.
+   * Returns the revision for a progress notification. That is the store's current revision, provided that all
+   * these watchers are up to date. Returns null if any of them lags or starts in the future. The caller must
+   * queue the notification after the pending events, so that it cannot overtake them.
    */
   progressRevision(watchers: Iterable<Watcher>): number | null {
     const { currentRevision } = this.source;
@@ -290,7 +297,7 @@ export class WatchableStore implements WatchHost {
 /** Events for one watcher, in order. A batch never splits a revision. */
 interface EventBatch {
   readonly events: readonly WatchEvent[];
-  /** If the batch filled up, the revision to continue from; otherwise 0. */
+  /** If the batch reached its limit of revisions, the first revision that it leaves out. Otherwise 0. */
   readonly moreRevision: number;
 }
 

@@ -2,8 +2,9 @@
  * The `callback` runtime, for protocols written as synchronous state machines. A program is a function that
  * is called at every boot and returns its handlers.
  *
- * What takes time (a message, a timer, a sync) calls back later. A crash loses the program's memory, its
- * timers and its unfinished syncs. A program must get time, randomness and files from its `Machine` only.
+ * Operations that take time, such as timers and syncs, complete through a callback. A crash loses the
+ * program's memory, its timers and its unfinished syncs. A program must get time, randomness and files from
+ * its `Machine` only.
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -56,13 +57,16 @@ export interface Machine {
   readonly after: (ms: number, then: () => void) => void;
   /** Sends plain data to another member, or to any machine by name. */
   readonly send: (to: number | string, message: unknown) => void;
-  /** Logs a line. Properties read it, with its fields, through `logs()`. */
+  /**
+   * Logs a line, optionally with structured `fields`. The scenario's property checks can read both through
+   * `logs()`.
+   */
   readonly log: (text: string, fields?: object) => void;
   /** Sets the role that the timeline shows. */
   readonly show: (status: NodeStatus) => void;
 }
 
-/** One machine's state, as properties read it in `services.NAME`. */
+/** One machine's state, as the scenario's property checks read it in `services.NAME`. */
 export interface NodeState<Running extends Program = Program> {
   /** The machine's number. */
   readonly number: number;
@@ -70,7 +74,7 @@ export interface NodeState<Running extends Program = Program> {
   readonly isUp: boolean;
   /** What the program returned at its last boot. Null while the machine is down. */
   readonly program: Running | null;
-  /** The status that the program last published. */
+  /** The status that the program last passed to `Machine.show`. */
   readonly status: NodeStatus;
 }
 
@@ -78,9 +82,15 @@ export interface NodeState<Running extends Program = Program> {
 export interface CallbackOptions {
   /** The number of machines (default 3). */
   readonly count?: number;
-  /** The smallest allowed `--members` (default 1). */
+  /**
+   * The smallest number of machines that the program supports. The `--members` option cannot go below it
+   * (default 1).
+   */
   readonly countMin?: number;
-  /** Calls the machines `PREFIX1`, `PREFIX2`, ... instead of `NAME-1`, `NAME-2`, ... */
+  /**
+   * Names the machines `PREFIX1`, `PREFIX2`, ... instead of `NAME-1`, `NAME-2`, ..., where NAME is the
+   * group's key in `machines`.
+   */
   readonly namePrefix?: string;
   /** Describes a message on the timeline, which otherwise shows its `type`. */
   describe?(this: void, message: unknown): string;
@@ -104,8 +114,9 @@ const optionsSchema = z
  * @example
  * import { callback, scenario } from 'detcd';
  *
- * export default scenario({
- *   machines: { echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }) },
+ * export default scenario({ *   machines: {
+ *     echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }),
+ *   },
  * });
  */
 export function callback<Running extends Program>(

@@ -7,9 +7,9 @@ import { ProgramError } from '../../run/datagrams.ts';
 type Callback = (error: string | null) => void;
 
 /**
- * The machine's files. A write is readable at once, but survives a power loss only after `sync` has called
- * back. After a failed sync the disk's contents are unknown, so a careful program stops serving. Methods
- * throw ProgramError for a name that contains "/", and `rename` and `sync` also for a missing file.
+ * The machine's files. A write is readable at once, but is certain to survive a power loss only after `sync`
+ * has called back. After a failed sync the disk's contents are unknown, so a careful program stops serving.
+ * Methods throw ProgramError for a name that contains "/", and `rename` and `sync` also for a missing file.
  */
 export interface Files {
   /** Returns the whole file, or null if it does not exist. */

@@ -27,8 +27,8 @@ async function startEsbuild(): Promise<typeof Esbuild> {
       rest[3](null, goFs.writeSync(fd, bytes));
     },
   };
-  // esbuild overwrites `fs.writeSync` and `fs.read` to exchange messages with Go. Route only reads of stdin
-  // to its replacement, so that reads of real files still work.
+  // esbuild overwrites `fs.writeSync` and `fs.read` to exchange messages with its Go runtime. Send only reads
+  // of stdin to esbuild's version of `read`, so that reads of real files still work.
   let readStdin = fs.read;
   const read = (...args: Parameters<typeof fs.read>): void => (args[0] === 0 ? readStdin : fs.read)(...args);
   Object.defineProperty(goFs, 'read', {
@@ -66,7 +66,8 @@ function targetOptions(
 function formatError({ text, location }: Esbuild.Message): string {
   if (location === null) return text;
   const { file, line, column, lineText } = location;
-  // The first line of a program's module has a generated prefix, which shifts its columns.
+  // The bundler adds generated code at the start of a module's first line, which makes column numbers on that
+  // line wrong. Omit the column and the source text there.
   if (lineText.includes('__detcd.')) return `${file}:${line}: ${text}`;
   return `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}`;
 }

@@ -1,7 +1,7 @@
 /**
- * Turns a program's TypeScript and ES modules into one function body, which runs again at each process start.
- * Built-in and CommonJS modules stay outside. modules.ts loads them as Node would, so that a `require` with a
- * computed name works.
+ * Bundles a program's TypeScript and ES modules into one function body, which runs again at each process
+ * start. Built-in and CommonJS modules are not bundled. modules.ts loads them as Node would, so that a
+ * `require` with a computed name works.
  */
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
@@ -44,8 +44,8 @@ export function programOptions(
     // false` would also keep them, but would run a module's CommonJS imports after its ES imports.
     ignoreAnnotations: true,
     keepNames: true,
-    // modules.ts puts a function header before the bundle. This placeholder line accounts for it in the
-    // source map.
+    // modules.ts puts a one-line function header before the bundle. Add a placeholder line, which
+    // `toFunctionBody` removes again, so that the source map's line numbers allow for that header.
     banner: { js: '//' },
     plugins: [{ name: 'detcd', setup: (build) => addHooks(build, file, loaded, imported) }],
   };
@@ -72,7 +72,8 @@ function addHooks(
     if (!isAbsolute(found)) return null;
     const isModule = !isCommonJs(found);
     if (isModule) imported.add(found);
-    // esbuild applies tsconfig.json and a package's `type` only to paths that it resolves itself.
+    // Return null for a module that must be bundled, so that esbuild resolves it again. esbuild applies
+    // tsconfig.json and a package's `type` only to paths that it resolves itself.
     return isModule && !loaded.has(found) ? null : { path: `${found}.cjs`, namespace };
   });
   build.onLoad({ filter, namespace }, ({ path }) => ({
@@ -88,7 +89,10 @@ function addHooks(
   });
 }
 
-/** esbuild ignores `emitDecoratorMetadata`, which NestJS and TypeORM rely on, so SWC compiles those files. */
+/**
+ * Compiles a file with SWC if it uses decorators and its tsconfig.json sets `emitDecoratorMetadata`. esbuild
+ * ignores that option, but NestJS and TypeORM rely on it.
+ */
 function addDecoratorMetadata(code: string, path: string): string {
   const options = /(?:^|[\s(])@\w/.test(code) ? getTsconfig(path)?.config.compilerOptions : undefined;
   if (options?.emitDecoratorMetadata !== true) return code;
@@ -136,7 +140,8 @@ async function resolveImport(
   kind: ImportKind,
   resolveDir: string,
 ): Promise<string | null> {
-  // `build.resolve` reads every parent directory again on each call, so the common cases avoid it.
+  // Resolve relative imports directly where possible. `build.resolve` is slow, because it reads every parent
+  // directory again on each call.
   if (/^\.\.?\//.test(name)) {
     const exact = join(resolveDir, name);
     const source = exact.replace(/(?:\.js)?$/, '.ts');
@@ -168,7 +173,10 @@ function parseModule(text: string, loader: Loader): Program | null {
   return null;
 }
 
-/** Gives a module its own `import.meta` and makes it register its exports. Line numbers are preserved. */
+/**
+ * Rewrites a module's source for the simulated loader (modules.ts). The module gets its own `import.meta` and
+ * dynamic `import()`, and registers its exports with the loader. Line numbers are preserved.
+ */
 function linkModule(text: string, id: string, program: Program): string {
   let code = text.replace(/^#!/, '//');
   const put = (at: number, word: string): unknown =>
@@ -232,13 +240,14 @@ export function toFunctionBody(code: string): string {
   return (
     code
       .replace(/^\/\/\n/, '')
-      // esbuild wraps every module that is not bundled as if it were CommonJS. Skip that for ES modules that
-      // the process has already loaded.
+      // esbuild converts the exports of every unbundled module as if they were CommonJS. Skip that conversion
+      // for ES modules that the process has already loaded.
       .replace(/^var __toESM = \((\w+).*?=>/m, '$& __detcd.isEsm($1) ? $1 :')
       // Remove the names of esbuild's module wrappers. They are real paths, which would differ between hosts
       // and change the run's digest through logged stack traces.
       .replace(/^(var \S+ = __(?:commonJS|esm)\(\{\n +(?:async )?)".*"(?=\()/gm, '$1""')
-      // A lazy module must not await its own `__self` import: that would deadlock an import cycle.
+      // Each module imports itself as `__self` (see `linkModule`). Remove the `await` that esbuild generates
+      // for that import in a lazily initialized module, because it would deadlock an import cycle.
       .replace(/^(var (\S+) = __esm\(\{\n.*\n(?: +"use strict";\n)?) +await \2\(\);/gm, '$1')
   );
 }

@@ -1,7 +1,10 @@
 /**
- * Node's HTTP, HTTP/2 and gRPC code runs unmodified. This module removes its uses of the real clock (the
- * `date` header, pings and idle timeouts), gives each process its own connection pools, and records each
- * outgoing call on the process's lane.
+ * Adapts Node's HTTP and HTTP/2 modules, and with them gRPC, for simulated processes. Their code runs
+ * unmodified, except for these changes:
+ *
+ * - Their uses of the real clock (the `date` header, pings and idle timeouts) use virtual time.
+ * - Each process gets its own connection pools.
+ * - Each outgoing call is recorded in the trace.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';

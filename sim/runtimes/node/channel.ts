@@ -26,7 +26,10 @@ export class Channel<Other> {
   /** The other thread's methods. */
   readonly other = createProxy((call) => this.request(call)) as Other;
   private readonly end: ChannelEnd;
-  /** The port's `postMessage`, saved at construction because the worker later patches that method. */
+  /**
+   * The port's original `postMessage`. It is saved at construction, because nondeterminism.ts later patches
+   * that method in the worker thread.
+   */
   private readonly post: (message: Message) => void;
   private readonly onSilence: (ms: number, isSlow: boolean) => void;
 

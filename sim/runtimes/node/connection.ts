@@ -1,6 +1,6 @@
 /**
- * The worker thread's handle for a simulated TCP socket. Everything that a process writes while handling one
- * event is sent together.
+ * A simulated TCP socket, as seen from the worker thread that runs Node programs. A process's writes are
+ * buffered, and are normally sent together when it has finished handling the current event.
  */
 import { type TcpAddress, type TcpErrorCode, tcpWindowBytes } from '../../world/tcp.ts';
 import type { NodeProcess } from './process.ts';
@@ -27,8 +27,8 @@ export class Connection {
   private readonly subscription: number;
   private readonly unsent: Buffer[] = [];
   /**
-   * A lower bound on the free space in the send window. The exact value is fetched from the simulation's
-   * thread only when this bound runs out.
+   * A lower bound on the free space in the TCP send window. The exact value is fetched from the simulation's
+   * thread only when this bound drops below 0.
    */
   private windowBytes = tcpWindowBytes;
 

@@ -13,15 +13,16 @@ export function packageOf(file: string): string {
 }
 
 /**
- * Maps real directories to simulated paths. These paths are the same on every host, or digests would differ.
+ * Maps real directories to the paths at which a simulated program sees them, such as /app. The simulated
+ * paths must be the same on every computer, or the digests of a run would differ.
  */
 export class Mounts implements LowerLayer {
   private readonly folders = new Map<string, string>();
   private readonly onAdd: ((path: string, folder: string) => void) | undefined;
 
   /**
-   * `onAdd` is called for each new mount. The worker thread decides what is mounted, and uses it to keep the
-   * simulation thread's copy up to date.
+   * `onAdd` is called for each new mount. The worker thread decides what is mounted, and uses `onAdd` to
+   * update the simulation thread's own `Mounts`.
    */
   constructor(onAdd?: (path: string, folder: string) => void) {
     this.onAdd = onAdd;

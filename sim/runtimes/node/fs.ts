@@ -23,7 +23,7 @@ import { abortError } from './time.ts';
 /** The methods of the machine's filesystem that take and return only data. */
 type Files = Omit<FileSystem, 'lower' | 'watchers' | 'sync'>;
 
-/** The union of the options that the simulated `fs` functions accept. */
+/** All options that any of the simulated `fs` functions accepts. */
 interface Options {
   readonly encoding?: BufferEncoding;
   readonly flag?: string | number;

@@ -40,7 +40,7 @@ import { clearMarks, timerFunctions, timerPromises } from './time.ts';
 
 const requireReal = createRequire(import.meta.url);
 
-// --- compiled once
+// --- Compiling modules. The results are shared by all processes.
 
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname', '__detcd', '__load'];
 const compiledFiles = new Map<
@@ -51,8 +51,9 @@ const namespaces = new WeakSet();
 const resolvedNames = new Map<string, string>();
 
 /**
- * Redirects `import()` to the simulated loader, since Node would load the module only once for all processes.
- * `__load` is as long as `import`, which preserves column numbers.
+ * Replaces each `import(` in the source with `__load(`, which calls the simulated loader. Node's own
+ * `import()` would share one module instance among all processes. Both names have the same length, so column
+ * numbers are preserved.
  */
 const withOwnImport = (code: string): string =>
   code.replace(/(?<![.\w$'"`])import(?=\((?![^()\n]*\)\s*\{))/g, '__load');
@@ -109,7 +110,7 @@ function compileBundle(file: string, loaded: ReadonlySet<string>) {
   }
 }
 
-// --- for each process
+// --- Loading modules. Each process has its own instances.
 
 /** The entry module, arguments and environment of a process. */
 export interface ProgramOptions {
@@ -328,7 +329,8 @@ function unsubscribePerProcess(name: string, listener: Callback): boolean {
 }
 
 /**
- * Disables itself when the process ends. Otherwise Node would propagate it to every Promise of later runs.
+ * An `AsyncLocalStorage` that disables itself when its simulated process ends. Otherwise Node would keep
+ * propagating its context to every Promise of later runs.
  */
 class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
   constructor(...args: []) {
@@ -338,7 +340,7 @@ class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
   }
 }
 
-// --- process and console
+// --- The `process` and `console` objects of a simulated process
 
 /**
  * Delivers a signal to a simulated process. Call it only while that process is the current one (see
@@ -420,7 +422,10 @@ function populateProcessApi(
   );
 }
 
-/** Returns undefined if `fields` is absent or has a circular reference. */
+/**
+ * Converts a logged object to JSON, with bigints as strings. Returns undefined if `fields` is absent or has a
+ * circular reference.
+ */
 function jsonOf(fields: object | undefined): string | undefined {
   try {
     return JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
@@ -449,7 +454,7 @@ function consoleOf(process: NodeProcess): object {
   });
 }
 
-// --- globals
+// --- Keeping global variables separate between processes and runs
 
 type Properties = Record<PropertyKey, unknown>;
 
@@ -459,8 +464,8 @@ const modulesOf = new WeakMap<NodeProcess, Modules>();
 const isolatedGlobals = new Set<PropertyKey>();
 
 /**
- * Makes a global private to each process. Until a process sets it, reads return `otherwise()` or the
- * original.
+ * Makes a global variable private to each simulated process. Until a process sets it, reads return the result
+ * of `otherwise`, if that is given, or else the global's original value.
  */
 function isolateGlobal(name: PropertyKey, otherwise?: () => unknown): void {
   if (isolatedGlobals.has(name)) return;
@@ -481,9 +486,9 @@ function isolateGlobal(name: PropertyKey, otherwise?: () => unknown): void {
 /**
  * Creates a process's `globalThis`, a proxy that stores what the program sets.
  *
- * Symbol keys do not fall through to the real global. Libraries use them to find other copies of themselves.
- * From Node 22, undici would find Node's own copy, and share one pool and one timer across all machines and
- * runs.
+ * Reads of symbol keys do not fall through to the real global, because libraries use such keys to find other
+ * copies of themselves. For example, on Node 22 and later undici would find Node's built-in copy, and would
+ * then share one connection pool and one timer across all machines and runs.
  */
 function globalOf(process: NodeProcess): object {
   const put = (own: Properties, name: string | symbol): boolean => {
@@ -508,8 +513,8 @@ function globalOf(process: NodeProcess): object {
 }
 
 /**
- * Loads a private undici for the process. Node's built-in `fetch` would share pools and timers between
- * machines.
+ * Loads a private copy of undici, the library behind `fetch`, for one simulated process. Node's built-in
+ * `fetch` would share connection pools and timers between machines.
  */
 function undiciOf(process: NodeProcess): Properties | undefined {
   return modulesOf.get(process)?.module(requireReal.resolve('undici/index-fetch.js')).exports as
@@ -539,7 +544,8 @@ function stampWithMachinesTime(): void {
 }
 
 /**
- * Isolates runs from each other's thread-wide state, such as implicit globals and `Error.stackTraceLimit`.
+ * Keeps thread-wide state, such as implicit globals and `Error.stackTraceLimit`, separate for each run. It
+ * saves and restores that state whenever the worker thread switches between runs.
  */
 export class SharedGlobals {
   private readonly initialNames = new Set(Object.keys(realm));

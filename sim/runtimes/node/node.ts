@@ -1,6 +1,7 @@
 /**
- * The `node` runtime, for unmodified Node programs. The world stays in the caller's thread, and a worker
- * thread executes the programs' code (protocol.ts).
+ * The `node` runtime, for unmodified Node programs. The simulation (the world) stays in the caller's thread,
+ * and a worker thread executes the programs' code (see protocol.ts). The modules of this folder are divided
+ * between the two threads:
  *
  *     the world's thread   node, supervisor, system_calls, remote_process, session
  *     the worker           thread, process, modules, time, nondeterminism, sockets, connection, fs, calls
@@ -20,8 +21,8 @@ import { NodeRuntime } from './supervisor.ts';
 /** Options of `node`. */
 export interface NodeOptions {
   /**
-   * The number of machines (default 1). Several are called `NAME-1`, `NAME-2`, ..., and `NAME` resolves to
-   * all.
+   * The number of machines (default 1). If there are several, they are named `NAME-1`, `NAME-2`, ..., where
+   * NAME is the service's key in `machines`. The host name `NAME` resolves to all of them.
    */
   readonly count?: number;
   /** The program's environment variables. `process.env` has only these, plus HOSTNAME and HOME. */
@@ -36,7 +37,7 @@ export interface NodeOptions {
   readonly mayFail?: boolean;
   /**
    * Addresses (`host` or `host:port`) that the program may try to connect to although nothing ever listens
-   * there.
+   * there. Connecting to any other such address is reported as a violation.
    */
   readonly absent?: readonly string[];
 }

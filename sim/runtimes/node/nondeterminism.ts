@@ -148,8 +148,9 @@ function installThreadPool(): void {
 }
 
 /**
- * Makes zlib streams work synchronously and call back at a seeded time. `handles` is the prototype of one
- * format's native handles, whose `init` receives the completion callback.
+ * Makes a zlib stream compress synchronously, and then call back after a virtual delay that the seed
+ * determines. `handles` is the prototype of one compression format's native handles, whose `init` receives
+ * the completion callback.
  */
 function compressInTurns(handles: object): void {
   const done = Symbol('done');
@@ -186,8 +187,8 @@ interface WebAssemblyApi {
 }
 
 /**
- * Compiles WebAssembly synchronously and caches it across runs. Every process that calls `fetch` loads the
- * same HTTP parser.
+ * Makes WebAssembly compile synchronously, and caches the compiled modules across runs. The cache matters
+ * because every process that calls `fetch` compiles the same WebAssembly HTTP parser.
  */
 function installWebAssembly(): void {
   const wasm = Reflect.get(globalThis, 'WebAssembly') as WebAssemblyApi;

@@ -1,7 +1,8 @@
 /**
- * A simulated Node process. All processes share one thread and run in turns:
+ * A simulated Node process. All processes share one worker thread and take turns. A turn is the handling of
+ * one event:
  *
- *     the world has an event for a process -> it becomes `current` -> its callback runs
+ *     the simulation has an event for a process -> it becomes `current` -> its callback runs
  *     -> Node's event loop runs until it is idle
  *
  * Promises, ticks, streams and Node's parsers run unmodified within the turn. Anything that would outlast the
@@ -43,7 +44,10 @@ export interface Turn {
  * (`call`).
  */
 export interface Remote<Calls> {
-  /** Queues the call, to be sent with the next batch. It does nothing once the process has ended. */
+  /**
+   * Queues the call without waiting for a result. Queued calls are sent before the next synchronous call, or
+   * when the process becomes idle. It does nothing once the process has ended.
+   */
   readonly send: {
     readonly [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => unknown
       ? (...args: Args) => void
@@ -53,7 +57,10 @@ export interface Remote<Calls> {
   readonly call: Calls;
 }
 
-/** The members of a program's `process` that the runtime reads. A built-in program has none of them. */
+/**
+ * The members of a program's `process` object that the runtime reads. They are optional because detcd's
+ * built-in programs, such as the etcd gateway, do not have them.
+ */
 export type ProcessApi = EventEmitter &
   Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'argv' | 'stdout' | 'stderr'>>;
 
@@ -79,22 +86,28 @@ export class NodeProcess {
   readonly random: RandomStream;
   /** The start time, on the machine's clock. */
   readonly startedNs: number;
-  /** The machine's clocks during the current turn. */
+  /**
+   * The machine's monotonic time while the process handles the current event. `wallMs` is its wall-clock
+   * time.
+   */
   nowNs: number;
   wallMs = 0;
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
   readonly activeHandles = new Set<ActiveHandle>();
-  /** Callbacks that run once, when the event loop becomes idle in the current turn. */
+  /**
+   * Callbacks that run once, when the process has finished handling the current event and its event loop is
+   * idle.
+   */
   readonly onIdle: (() => void)[] = [];
   /**
-   * Callbacks that free resources which Node would otherwise retain. They run in a final turn after the
-   * process ends.
+   * Callbacks that free resources which Node would otherwise retain, such as HTTP parsers. They run once,
+   * after the process has ended.
    */
   readonly cleanups = new Set<() => void>();
   /**
-   * A turn ends after this many event loop iterations without activity. HTTP/2 needs several for its internal
-   * work.
+   * The process counts as idle, which ends its turn, after this many consecutive event loop iterations
+   * without activity. HTTP/2 raises the number, because it needs several iterations for its internal work.
    */
   idleIterations = 1;
   /** Whether the process uses AsyncLocalStorage. If so, callbacks must be bound to their async context. */
@@ -139,7 +152,8 @@ export class NodeProcess {
   }
 
   /**
-   * Registers a callback and returns the id by which the simulation's thread can call it, until `unregister`.
+   * Registers a callback, and returns an id with which the simulation's thread can call it. The id is valid
+   * until `unregister`.
    */
   register<Args extends readonly unknown[]>(callback: (...args: Args) => unknown): CallbackId<Args> {
     this.callbacks.set(++this.lastCallback, callback);
@@ -265,17 +279,17 @@ function asError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(`${inspect(thrown)} was thrown`);
 }
 
-// --- taking turns
+// --- Running one process at a time, each until its event loop is idle (a turn)
 
 let running: NodeProcess | null = null;
 let hadActivity = false;
 let realWorkCount = 0;
-/** Sends a heartbeat to the world's thread, to show that this thread is not stuck. */
+/** Sends a heartbeat to the simulation's thread, to show that this worker thread is not stuck. */
 export let sendHeartbeat: (isSlow?: boolean) => void = () => undefined;
 let resumeTurn: (() => void) | null = null;
 const { setImmediate: nextRound } = timers;
 
-/** Returns the process whose turn it is, or null between turns. */
+/** Returns the simulated process whose code is running now, or null if there is none. */
 export function currentOrNone(): NodeProcess | null {
   return running;
 }
@@ -288,12 +302,18 @@ export function current(): NodeProcess {
   return running;
 }
 
-/** Records activity, so that the turn lasts for at least one more event loop iteration. */
+/**
+ * Records that the current process is still busy, so that it keeps running for at least one more event loop
+ * iteration.
+ */
 export function markActivity(): void {
   hadActivity = true;
 }
 
-/** Runs `work` later in this turn, after the pending ticks and Promises. */
+/**
+ * Runs `work` after the pending ticks and Promises, but before the current process becomes idle. No virtual
+ * time passes.
+ */
 export function soon(work: Callback, ...args: unknown[]): NodeJS.Immediate {
   markActivity();
   return nextRound(() => {
@@ -316,8 +336,8 @@ export function awaitRealWork<Result>(work: Promise<Result>): Promise<Result> {
 }
 
 /**
- * Runs each yielded turn until the event loop is idle, then takes the next. `onTurn` is the heartbeat
- * callback.
+ * Runs the turns that the generator yields, one after another. A turn runs some work in one process, and
+ * lasts until the event loop is idle. `onTurn` is called between turns as a heartbeat.
  */
 export function takeTurns<Result>(
   turns: Generator<Turn, Result>,
@@ -362,7 +382,7 @@ export function installTurns(): void {
   thread.setSourceMapsEnabled(true);
 }
 
-// --- helpers for replacing Node's APIs
+// --- Helpers for replacing Node's APIs
 
 /** Replaces the function `holder[name]` with `make(original)`. */
 export function replace(

@@ -1,12 +1,13 @@
 /**
- * What crosses between the world's thread and the worker thread, which executes the programs' code.
+ * The calls between the simulation's thread (the world) and the worker thread, which executes the programs'
+ * code. In a turn, the worker runs one process until its event loop is idle.
  *
  *     world    turn(clocks, callback) --+           apply batch, open() --+                +-- apply batch
  *     worker                            +-- code --^                      +-- more code --^
  *
  * A system call without a result (a timer, a write, a log line) is only added to a batch. The batch travels
  * with the next call that needs a result, or with the end of the turn. So most turns take one round trip, and
- * the world still sees all calls in program order.
+ * the simulation still sees all calls in program order.
  */
 
 declare const argumentTypes: unique symbol;
@@ -37,13 +38,16 @@ export interface ProcessSpec {
   readonly executable: Executable;
 }
 
-/** The event that makes a process run: its start, one of its callbacks, or a signal to stop. */
+/**
+ * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the SIGKILL that follows
+ * SIGTERM's grace period.
+ */
 export type TurnEvent =
   | readonly ['start', ProcessSpec]
   | readonly ['callback', number, ...unknown[]]
   | readonly ['terminate' | 'killAfterGrace'];
 
-/** What the world's thread can call in the worker. */
+/** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
   compile(file: string): void;
   /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
@@ -58,7 +62,7 @@ export interface WorkerCalls {
   closeSession(session: number): void;
 }
 
-/** What the worker can call in the world's thread during a turn. */
+/** The methods of the simulation's thread that the worker can call while it runs a process. */
 export interface WorldCalls {
   /** Executes the queued system calls in `batch`, then executes `call` and returns its result. */
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown;
@@ -84,7 +88,10 @@ export function createProxy(send: (call: NamedCall) => unknown): unknown {
 
 const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
 
-/** Removes the stack frames of Node and detcd, which differ between versions. It also works inside JSON. */
+/**
+ * Removes Node's and detcd's stack frames from a text, because they differ between versions. It also handles
+ * stack traces inside JSON strings.
+ */
 export function withoutForeignFrames(text: string): string {
   return text.replace(/(?:\n|\\n)( +at [^\n\\"{]*)/g, (all, frame: string) =>
     foreignFrame.test(frame) ? '' : all,

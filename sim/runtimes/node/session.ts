@@ -1,7 +1,8 @@
 /**
- * The worker thread, as the world's thread sees it. Programs need a thread of their own, because replacing
- * the clock, the sockets and the error handlers would break a test runner. All runs share one worker, so that
- * code is compiled once. Each run has a session in it, and several can be open at the same time.
+ * The worker thread that runs Node programs, as the simulation's thread sees it. Programs need a thread of
+ * their own, because replacing the clock, the sockets and the error handlers would break a test runner. All
+ * runs share one worker, so that code is compiled once. Each run has a session in the worker, and several
+ * sessions can be open at the same time.
  */
 import { Session as InspectorSession } from 'node:inspector';
 import { MessageChannel, type Worker } from 'node:worker_threads';
@@ -24,8 +25,9 @@ const prepareMsMax = 120_000;
 class WorkerThread {
   isTerminated = false;
   /**
-   * The ids of processes that have ended but are not yet released. A process can end while the worker is
-   * still running its code, so it is released before the next call instead.
+   * The ids of processes that have ended, but whose resources in the worker have not been freed yet. A
+   * process can end while the worker is still running its code, so `call` frees them at the start of the next
+   * call.
    */
   readonly ended: number[] = [];
   private readonly channel: Channel<WorkerCalls>;
@@ -94,16 +96,17 @@ class WorkerThread {
   private terminate(): void {
     this.isTerminated = true;
     this.inspector?.disconnect();
-    // Wait for the inspector's call to finish. A termination during that call would abort only the call, and
-    // the worker would keep looping.
+    // Wait a second for the inspector's evaluation (see `onSilence`) to finish. Terminating the worker during
+    // that evaluation would abort only the evaluation, and the stuck program would keep looping.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
     void this.worker.terminate();
   }
 
   /**
-   * Called while the worker sends no heartbeat. After `timeoutMs` it uses the inspector to interrupt the
-   * program and find the line where it is stuck. That works only from the main thread, so elsewhere the error
-   * has no line.
+   * Called periodically while this thread waits for the worker. `ms` is the time since the worker's last
+   * heartbeat. After `timeoutMs`, it uses the inspector to interrupt the program and find the line where it
+   * is stuck. That works only if this is Node's main thread. Otherwise it throws a second later, without a
+   * line.
    */
   private onSilence(ms: number, timeoutMs: number): void {
     if (ms > timeoutMs + 1000)
@@ -158,7 +161,10 @@ export class WorkerSession {
     return this.thread.call(turnMsMax, (worker) => worker.turn(...args), served);
   }
 
-  /** Frees a process that has ended. */
+  /**
+   * Marks an ended process for cleanup. Its resources in the worker are freed at the start of the next call
+   * to the worker.
+   */
   release(process: number): void {
     this.thread.ended.push(process);
   }
@@ -174,7 +180,10 @@ export class WorkerSession {
 const sessions = new WeakMap<World, WorkerSession>();
 const abandoned = new FinalizationRegistry<WorkerSession>((session) => session.close());
 
-/** Returns the session of a run, which starts the worker if necessary. A service closes it in `dispose`. */
+/**
+ * Returns a run's session. On first use it creates the session, and starts the worker thread if none is
+ * running. A service closes the session in its `dispose`.
+ */
 export function sessionOf(world: World): WorkerSession {
   let session = sessions.get(world);
   if (session === undefined) {

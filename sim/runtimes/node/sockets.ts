@@ -137,7 +137,7 @@ function installDns(): void {
   }
 }
 
-// --- sockets
+// --- Simulated `net.Socket`
 
 const socketStates = new WeakMap<object, SocketState>();
 
@@ -363,7 +363,7 @@ const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
   },
 };
 
-// --- servers
+// --- Simulated `net.Server`
 
 function listen(this: ServerInternals, ...args: unknown[]): object {
   const [{ host, port: givenPort, path, signal }, listener] = normalized(args);

@@ -22,7 +22,10 @@ import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
 /** The grace period between SIGTERM and SIGKILL. */
 const graceNs = 8 * nsPerSecond;
-/** A process that starts at least this long after all faults were healed counts as unaffected by them. */
+/**
+ * A process that starts more than this long after all faults were healed counts as unaffected by them. Its
+ * exit with an error code is then a violation.
+ */
 const aftermathNs = 3 * nsPerSecond;
 const linesShown = 5;
 
@@ -70,7 +73,10 @@ export class NodeRuntime implements Runtime {
     };
   }
 
-  /** Reports the addresses that were called but never had a listener, except those in `absent`. */
+  /**
+   * Reports a violation for each address that the program tried to connect to but that never had a listener.
+   * Addresses in `absent` are exempt.
+   */
   reportUnreachable(absent: readonly string[]): void {
     const { world } = this.context;
     const tcp = tcpOf(world);
@@ -85,7 +91,8 @@ export class NodeRuntime implements Runtime {
         'Add a machine with that name, or list the address in the `absent` option of node().',
       ),
     ];
-    // If a server failed before it could listen, that failure is the better report.
+    // If a program has already failed, it may be the server that never got to listen. Its failure is then the
+    // better report, so names that resolve are not reported below.
     const hasFailure = world.violations.some(({ id }) => id === noFailure.id);
     for (const [address, [caller, name, port, machines, where]] of this.attempts) {
       const isExpected =

@@ -1,4 +1,6 @@
-/** The system calls of a Node process. They run in the world's thread, on the process's `ProcessHost`. */
+/**
+ * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
+ */
 import type { DiskErrorCode, LogLevel } from '../../../core/ports.ts';
 import { fullySimulated, type ProcessHost } from '../../run/process.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
@@ -22,7 +24,10 @@ export interface Located {
   readonly location?: SourceLocation;
 }
 
-/** The system calls that are handled differently for a user's program and for a built-in one. */
+/**
+ * The system calls that are handled differently for a user's program and for a program built into detcd, such
+ * as the etcd gateway.
+ */
 export interface Supervisor {
   /**
    * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
@@ -52,7 +57,7 @@ export type SocketEvent =
   | readonly ['data', Uint8Array | null]
   | readonly ['error', TcpErrorCode];
 
-/** A socket, as the worker knows it. */
+/** The description of a socket that is sent to the worker thread, which refers to the socket by `id`. */
 export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerProtocols'> {
   readonly id: number;
 }

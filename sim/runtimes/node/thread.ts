@@ -1,4 +1,7 @@
-/** The worker's side of protocol.ts. It holds the processes of all open runs, and runs one turn at a time. */
+/**
+ * The worker thread's side of protocol.ts. It holds the simulated processes of all open runs, and runs one of
+ * them at a time.
+ */
 import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
 import { UsageError } from '../../base/usage_error.ts';
@@ -10,7 +13,7 @@ import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
 
-/** What services add to the worker. */
+/** The code that services, such as etcd, add to the worker thread. */
 export interface WorkerExtensions {
   /** The programs that `startBuiltIn` can start, by name. */
   readonly builtIn: Readonly<Record<string, (process: NodeProcess) => void>>;
@@ -115,7 +118,10 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
   }
 }
 
-/** Replaces the rest of Node's APIs, and serves the world's thread forever. */
+/**
+ * Installs the simulated versions of Node's random, socket, HTTP and global APIs, and then serves calls from
+ * the simulation's thread forever.
+ */
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   const channel = new Channel<WorldCalls>(workerData);
   // When a program is stuck in an endless loop, session.ts calls this through the inspector. It runs on top

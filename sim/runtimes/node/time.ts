@@ -1,6 +1,6 @@
 /**
  * Simulated time for Node programs: `Date`, `performance` and all timers. They use the clock of the machine
- * whose turn it is.
+ * whose process is currently running.
  *
  * Timers have millisecond resolution, as in Node. A process's timers that are due in the same millisecond
  * share one scheduler event, and are not traced. An immediate takes a little virtual time, so that a program
@@ -57,7 +57,9 @@ export class Timeout implements ActiveHandle {
     this.#delayMs = Number(ms) >= 1 && Number(ms) <= delayMsMax ? Math.trunc(Number(ms)) : 1;
     this.#args = args;
     this.#repeats = repeats;
-    // Capturing a stack is expensive, so do it only for timers that may keep the process from exiting.
+    // Record where the timer was created, for the report if it keeps the process alive after SIGTERM.
+    // Capturing a stack is expensive, so do it only for intervals, and for long timeouts in a process that
+    // handles SIGTERM.
     this.#made =
       repeats || (this.#process.api.listenerCount('SIGTERM') > 0 && this.#delayMs >= 1000)
         ? captureStack()
@@ -237,8 +239,8 @@ export function installTime(): void {
   Object.assign(timerFunctions.setTimeout, { [promisify.custom]: sleep });
   Object.assign(immediate, { [promisify.custom]: yielded });
   Object.assign(globalThis, timerFunctions);
-  // Leave `setImmediate` alone here, so that Node's internal uses of it still run without virtual time
-  // passing.
+  // In the `node:timers` module that Node's own code uses, keep the existing `setImmediate`, so that those
+  // internal uses run without virtual time passing.
   Object.assign(timers, {
     ...timerFunctions,
     setImmediate: timers.setImmediate,

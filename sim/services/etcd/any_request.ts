@@ -373,7 +373,7 @@ function nameIn({ name }: AnySchema): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
-// --- the v2 API
+// --- Generating requests of the v2 API
 
 /** Generates a v2 request as a member receives it from the v2 endpoint, with keys below /1. */
 export function anyV2Request(random: RandomStream, options: AnyRequestOptions = {}): V2Request {

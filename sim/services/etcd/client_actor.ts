@@ -1,7 +1,7 @@
 /**
- * A simulated client: the client library from core/ on the world's clock and network, driven by a workload
- * script. The nemesis or the user can also inject calls. All requests and responses are recorded (see
- * call_history.ts).
+ * A simulated etcd client. It runs the client library from core/ on the simulated clock and network, driven
+ * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
+ * recorded (see call_history.ts).
  */
 import type { LeaseKeepAliveResponse } from '../../../core/api/lease.ts';
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
@@ -58,7 +58,7 @@ import type { StreamEnvelope } from './streams.ts';
 import type { ResponseEnvelope, Transport } from './transport.ts';
 import { Ev, type World } from './world.ts';
 
-/** A script that makes this many calls without ever waiting is in an endless loop. */
+/** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
 const immediateResultsMax = 100_000;
 
 /**
@@ -94,7 +94,7 @@ export class ClientActor implements ClientPorts {
   /** The client's number, from 1. */
   readonly number: number;
   readonly endpoint: number;
-  /** Whether the script has ended. */
+  /** Whether the workload script has ended, or was killed with the client's process. */
   finished = false;
   /** Whether the workload script has done anything other than sleep, such as making a request. */
   hasRequested = false;
@@ -106,32 +106,46 @@ export class ClientActor implements ClientPorts {
   private readonly history: CallHistory;
   private readonly options: ClientOptions;
   private process: ClientProcess;
-  /** The generation of the client's process. Timers of earlier generations are ignored. */
+  /**
+   * Incremented each time the client's process is killed. Timers that were set in an earlier generation are
+   * ignored.
+   */
   private generation = 0;
   /** Whether the process has died and has not been restarted. */
   isGone = false;
-  /** The first operation id of the current process. Responses to earlier operations are dropped. */
+  /**
+   * The first operation id of the client's current process, or Infinity while the process is dead. Responses
+   * to operations with lower ids are dropped.
+   */
   private firstOperation = 0;
   private runner: ScriptRunner | null = null;
-  /** The number of the script's current wait. Wake-ups for earlier waits are ignored. */
+  /**
+   * Incremented each time the script yields. A scheduled wake-up carries this number, and is ignored if the
+   * number has changed since.
+   */
   private wait = 0;
   /** The id of the client library operation that the script is waiting for, or 0 if none. */
   private waiting: WaitId = 0;
-  /** The script's last request to the client library, and its time. */
+  /** The script's last request to the client library, and when the script made it. */
   private lastWait: ScriptWait | null = null;
   private requestedNs = 0;
   /** The interval at which the client reads one frame from its watch streams. 0 means immediately. */
   takeEveryMs = 0;
   /** Incremented when `takeEveryMs` changes, to invalidate scheduled reads. */
   private pace = 0;
-  /** The frames that have arrived on its streams but have not been read. */
+  /** The frames that have arrived on the client's watch streams but that it has not read yet. */
   private readonly unread: StreamEnvelope[] = [];
   /** Whether the client ignores all responses. */
   isDeaf = false;
-  /** The calls and streams that carry hostile requests. Their responses are read and discarded. */
+  /**
+   * The calls and watch streams that carry fuzzed (hostile) requests. Their responses are read but not passed
+   * to the workload script.
+   */
   private readonly hostileCalls = new Set<WaitId>();
   private readonly hostileStreams = new Set<StreamId>();
-  /** The most recent lease ids that hostile requests tried to grant. */
+  /**
+   * The most recent lease ids that fuzzed requests tried to grant. Later fuzzed requests refer to these ids.
+   */
   private leases: readonly bigint[] = [1n];
   /**
    * The current watch stream, and the watches that were requested on it and not rejected. `watches` is
@@ -209,12 +223,14 @@ export class ClientActor implements ClientPorts {
     return this.stream.id;
   }
 
-  /** An open watch that has not been requested on the current stream, if there is one. */
+  /**
+   * An open watch that the client library has not yet requested on its current watch stream, if there is one.
+   */
   get unresumedWatch(): RecordedWatch | undefined {
     return this.isGone ? undefined : this.process.recorder.findWatchExcept(this.stream.watches);
   }
 
-  // --- the script
+  // --- Running the workload script
 
   start(script: Script): void {
     this.finished = false;
@@ -223,7 +239,10 @@ export class ClientActor implements ClientPorts {
     this.runScript(this.runner.resume(this.nowNs(), undefined));
   }
 
-  /** Stops the script. Pending calls still get their responses, and open watches keep receiving events. */
+  /**
+   * Stops the workload script and all lease keep-alive loops. Pending calls still get their responses, and
+   * open watches keep receiving events.
+   */
   stop(): void {
     this.runner = null;
     this.waiting = 0;
@@ -296,7 +315,7 @@ export class ClientActor implements ClientPorts {
     this.runScript(this.runner.resume(this.nowNs(), given));
   }
 
-  // --- injected calls
+  // --- Calls that the nemesis or the user injects
 
   /** Whether the call can be injected now. */
   permits(call: ClientCall): boolean {
@@ -308,7 +327,7 @@ export class ClientActor implements ClientPorts {
     this.process.injectedCalls.injectCall(call, cause);
   }
 
-  // --- misbehaving clients
+  // --- Faults that make the client misbehave
 
   setDeaf(deaf: boolean): void {
     this.isDeaf = deaf;
@@ -337,7 +356,10 @@ export class ClientActor implements ClientPorts {
     for (let number = first; number < first + count; number++) this.sendOneHostile(number, asAdmin, cause);
   }
 
-  /** Sends one hostile request. Watch and v2 requests take their own paths to a member. */
+  /**
+   * Sends one fuzzed request, generated from the seed `number`. One in ten opens a watch stream, one in ten
+   * is a v2 request, and the rest go through the client library.
+   */
   private sendOneHostile(number: number, asAdmin: boolean, cause: number): void {
     const { revision, world } = this;
     const random = new RandomStream(`hostile/${number}`);
@@ -380,7 +402,7 @@ export class ClientActor implements ClientPorts {
     return { kind: 'lease_grant', lease_grant: { ...request.lease_grant, ID } };
   }
 
-  // --- ports and inputs
+  // --- The client library's clock and network, and the events that reach the client
 
   nowNs(): number {
     return this.world.scheduler.nowNs;
@@ -511,7 +533,10 @@ export class ClientActor implements ClientPorts {
     if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
   }
 
-  /** Checks that the client's lease deadline is justified by the renewals that it sent, and their times. */
+  /**
+   * Handles a lease renewal's response. Checks that the client library does not consider the lease alive for
+   * longer than the renewals guarantee: the returned TTL, counted from when the renewal was sent.
+   */
   private renewed(attempt: RequestId, { ID, TTL }: LeaseKeepAliveResponse): void {
     const requestedNs = this.renewals.get(attempt) ?? -Infinity;
     this.renewals.delete(attempt);
@@ -546,7 +571,7 @@ export class ClientActor implements ClientPorts {
     return late;
   }
 
-  // --- the workload's API
+  // --- The client API that workload scripts call
 
   private scriptClient(number: number, random: RandomStream, etcd: EtcdClient): WorkloadClient {
     function* call<Value>(wanted: ClientRequest): Script<CallResult<Value>> {
@@ -586,7 +611,7 @@ type Request = Exclude<ClientCall, { readonly kind: 'watch' | 'stopKeeping' }>;
 class InjectedCalls {
   private readonly client: Client;
   private readonly recorder: CallRecorder;
-  /** The leases to keep alive once their grant succeeds. */
+  /** By pending grant call: the lease to keep alive once the grant succeeds. */
   private readonly toKeep = new Map<WaitId, number>();
   private readonly kept = new Map<number, KeeperId>();
 
@@ -630,7 +655,10 @@ class InjectedCalls {
     if (keeper !== undefined) this.client.begin({ kind: 'keeperStop', keeper });
   }
 
-  /** Handles the outcome of an injected call. */
+  /**
+   * Handles the outcome of an injected call. If it was a successful grant with `keep`, starts the lease's
+   * keep-alive loop.
+   */
   onOutcome(wait: WaitId, outcome: Outcome): void {
     const lease = this.toKeep.get(wait);
     this.toKeep.delete(wait);
@@ -640,7 +668,10 @@ class InjectedCalls {
     if (begun.done) this.kept.set(lease, begun.result as KeeperId);
   }
 
-  /** Forgets the kept leases. Leases that are granted later are not kept alive. */
+  /**
+   * Forgets which leases are being kept alive. Grants that are still pending will not start a keep-alive
+   * loop.
+   */
   stop(): void {
     this.toKeep.clear();
     this.kept.clear();

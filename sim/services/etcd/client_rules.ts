@@ -6,9 +6,7 @@ import { describeValue, findProblem } from '../../base/input.ts';
 import { aTimeout } from '../../faults/fields.ts';
 import type { CallRules } from '../../world/script.ts';
 
-/**
- * For each client method, how many of its leading arguments are keys or values and must therefore be strings.
- */
+/** For each client method, how many of its leading arguments are checked to be strings (keys or values). */
 const keysAndValues: Readonly<Record<string, number>> = { get: 1, delete: 1, put: 2, compareAndSwap: 1 };
 
 const aByteString = z.string("a byte string, as bytes('a') makes it");
@@ -81,7 +79,10 @@ const callOptions = z.strictObject({ endpoint: aNumber, timeoutMs: aTimeout }).p
 const optionsOf = (request: Pick<AnySchema, 'fields'>): z.ZodType =>
   requestSchema(request, 'key', 'value').extend(callOptions.shape).optional();
 
-/** The arguments of each method, by position. Null stands for one that is not checked here. */
+/**
+ * The schemas of each client method's arguments, by position. Null means that the argument has no schema
+ * here.
+ */
 const argumentSchemas: Readonly<Record<string, readonly (z.ZodType | null)[]>> = {
   // `call` sends any request as it is, even a malformed one.
   'etcd.call': [null, callOptions.optional()],

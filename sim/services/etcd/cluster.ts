@@ -37,7 +37,7 @@ export class Cluster implements Endpoint {
   /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
   readonly expected: TracedViolation[] = [];
   private violationsSeen = 0;
-  /** The liveness checker, which is polled at `nextNs`. */
+  /** The liveness checker. Its `check` is called after the first event at or after `nextNs`. */
   liveness: { readonly nextNs: number; check(nowNs: number): void } = {
     nextNs: Infinity,
     check: () => undefined,
@@ -75,7 +75,7 @@ export class Cluster implements Endpoint {
     shared.observe(() => this.check());
   }
 
-  // --- events
+  // --- Running the simulation and routing its events
 
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {
@@ -92,7 +92,7 @@ export class Cluster implements Endpoint {
   /** Adds new violations to the trace, with the current time. */
   traceViolations(): void {
     const { invariants, trace } = this.world;
-    // The last trace event is the one that caused the violation.
+    // Treat the most recent trace event as the cause of the new violations.
     const cause = trace.length - 1;
     for (const violation of invariants.violations.slice(this.violations.length)) {
       const event = this.world.shared.addEvent(
@@ -162,7 +162,10 @@ export class Cluster implements Endpoint {
     return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
   }
 
-  /** Returns the process that currently receives messages for a member's address. */
+  /**
+   * Returns the process that currently receives Raft messages for a member's address. If that member is down,
+   * it may be another member that has taken over the address.
+   */
   private at(address: number): MemberProcess {
     const process = this.process(address);
     const standIn = process.isUp ? 0 : this.world.standInOf(address);
@@ -236,9 +239,12 @@ export class Cluster implements Endpoint {
     if (row >= 0) this.client(to).response(envelope);
   }
 
-  // --- checks at the end of a run
+  // --- Checks at the end of a run
 
-  /** Returns every key in the history, sorted. */
+  /**
+   * Returns the keys that the history's single-key requests name, sorted. Keys that are not valid UTF-8 are
+   * left out.
+   */
   keysUsed(): string[] {
     return this.history.keys();
   }
@@ -251,7 +257,7 @@ export class Cluster implements Endpoint {
   disagreement(excused: readonly number[] = []): StructuredMessage | null {
     const processes = this.members
       .map((member) => this.process(member))
-      // Skip members that were added but never started.
+      // Skip members that are down if they are excused, or were added but never started.
       .filter(({ number, isUp, incarnation }) => isUp || (incarnation > 0 && !excused.includes(number)));
     const [first] = processes;
     const model = first?.member;

@@ -1,5 +1,5 @@
 /**
- * Gives etcd's fault types access to a cluster's members, clients and network. Its `copies` limits disk
+ * Gives etcd's fault types access to a cluster's members, clients and network. The `copies` field limits disk
  * faults to the damage that Raft tolerates. Administrative requests come directly from the simulator, like an
  * operator's etcdctl commands.
  */
@@ -127,7 +127,7 @@ function adminRequest(request: ClusterRequest, member: number): ClientRequest {
   }
 }
 
-// --- the members' copies of the log
+// --- Tracking disk damage to the members' copies of the log
 
 const logFolder = 'member/wal';
 
@@ -137,8 +137,8 @@ const logFolder = 'member/wal';
  */
 const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full', 'stall', 'swap'];
 /**
- * The faults that may be transient. A failed write can also leave a hole in the log, which makes the rest
- * unreadable.
+ * The kinds of disk fault after which a member's copy of the log may be intact. This includes write errors,
+ * although a failed write can leave a hole in the log that makes the rest unreadable.
  */
 const maybeTransientFaults: readonly DamageKind[] = [...transientFaults, 'writeError'];
 
@@ -158,8 +158,9 @@ interface DamageEpisode {
 }
 
 /**
- * Tracks the members' copies of the log: which machine holds whose files, which copies are damaged, and when
- * they recover. It keeps the fault atlas up to date.
+ * Tracks the members' copies of the Raft log: which machine holds which member's files, which copies are
+ * damaged, and when they recover. It reports this to the fault atlas (`Atlas`), which decides how much more
+ * disk damage is allowed.
  *
  * A copy is intact again when all of these hold:
  *
@@ -167,7 +168,7 @@ interface DamageEpisode {
  * - If a fault took effect, the member has restarted since, and so has read its log.
  * - The member has applied everything that was committed when the faults ended.
  *
- * A copy with permanent damage, or one that may have lost acknowledged entries, never recovers.
+ * A copy never recovers if it has permanent damage, or if it may have lost acknowledged entries.
  */
 class LogCopies implements DiskPolicy {
   readonly mediaFolder = logFolder;
@@ -180,7 +181,10 @@ class LogCopies implements DiskPolicy {
   private everUnrestricted = false;
   private readonly world: World;
   private readonly processes: readonly MemberProcess[];
-  /** By member number: the member whose files its disk holds, or 0 after a wipe. */
+  /**
+   * By member number: the member whose files are on that member's disk, or 0 after a wipe. The two numbers
+   * differ after a disk swap.
+   */
   private readonly owners: number[];
   private readonly episodes = new Map<number, DamageEpisode>();
   /** By member: the incarnation whose start is waiting for a stalled disk. */
@@ -205,9 +209,12 @@ class LogCopies implements DiskPolicy {
     return this.owners[member] === member;
   }
 
-  // --- damage
+  // --- Recording disk damage and recovery
 
-  /** WAL records and snapshots have checksums. bbolt's pages do not. */
+  /**
+   * Whether the file's content is protected by checksums. WAL records and snapshots are, but bbolt's pages
+   * are not.
+   */
   hasChecksums(path: string): boolean {
     return path === logFolder || isUnder(path, logFolder) || path.endsWith('.snap');
   }
@@ -232,7 +239,9 @@ class LogCopies implements DiskPolicy {
     if (mode === 'unrestricted') this.everUnrestricted = true;
   }
 
-  /** Called after a disk's faults have changed. */
+  /**
+   * Called after the faults on a member's disk have changed. Records whether, and when, its last fault ended.
+   */
   changed(member: number): void {
     const episode = this.episodes.get(member);
     if (episode === undefined) return;
@@ -260,7 +269,7 @@ class LogCopies implements DiskPolicy {
     return (startedSince || disk.faultsHit === hitsBefore) && running.appliedIndex >= end.commitIndex;
   }
 
-  // --- swapped and wiped disks
+  // --- Swapped and wiped disks
 
   swapped(one: number, two: number): void {
     const owner = this.owners[one] as number;
@@ -291,9 +300,9 @@ class LogCopies implements DiskPolicy {
     return !this.hasOwnDisk(member) && !disk.list(logFolder).some((name) => name.endsWith('.wal'));
   }
 
-  // --- starts on a stalled disk
+  // --- Postponing a member's start while its disk is stalled
 
-  /** Returns true if the disk is stalled. The start is then postponed until the disk is released. */
+  /** If the member's disk is stalled, postpones this start until the stall ends and returns true. */
   postponesStart(member: number, incarnation: number): boolean {
     const process = this.process(member);
     if (!process.disk.stalled || process.incarnation !== incarnation) return false;
@@ -311,7 +320,7 @@ class LogCopies implements DiskPolicy {
     scheduler.schedule(scheduler.nowNs, Ev.boot, member, 0, incarnation, null);
   }
 
-  // --- queries for the checkers
+  // --- Telling the checkers which violations disk damage excuses
 
   /** Returns the members that are down with permanent damage. They are not expected to recover. */
   lostMembers(): readonly number[] {
@@ -319,8 +328,8 @@ class LogCopies implements DiskPolicy {
   }
 
   /**
-   * Whether the member is down and has permanent disk damage that explains why. Transient disk faults do not
-   * count.
+   * Whether the member is down, and a disk fault that may cause permanent damage has taken effect on its
+   * disk.
    */
   private isLost(member: number): boolean {
     const { isUp, booting } = this.process(member);
@@ -330,7 +339,9 @@ class LogCopies implements DiskPolicy {
     );
   }
 
-  /** Whether a fault has taken effect during the member's current damage episode. */
+  /**
+   * Whether a disk fault has actually affected an operation since the member's current `DamageEpisode` began.
+   */
   private wasHit(member: number): boolean {
     return this.process(member).disk.faultsHit > (this.episodes.get(member)?.hitsBefore ?? Infinity);
   }
@@ -343,11 +354,11 @@ class LogCopies implements DiskPolicy {
   /**
    * Whether disk damage makes a violation expected:
    *
-   * - After safety is lost, every violation is expected.
+   * - Once disk damage has voided Raft's safety guarantees, every violation is expected.
    * - A member that may have lost acknowledged entries can violate its own durability. It can also panic
    *   because its log is shorter than the leader believes (in etcd: `tocommit is out of range`).
-   * - If such a member got back an old log tail that had been replaced, a heartbeat commits that tail, as in
-   *   etcd. One disk is then enough to lose safety.
+   * - Such a member may also get back old log entries that a leader had overwritten. A heartbeat then commits
+   *   those entries, as in etcd. In that case one damaged disk is enough to void safety.
    */
   expects({ invariant, members }: InvariantViolation): boolean {
     if (this.atlas.safetyLost) return true;

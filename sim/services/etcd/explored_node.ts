@@ -20,14 +20,17 @@ import type { Ready } from '../../../core/raft/ready.ts';
 export const firstIndex = 1;
 
 const silent: Log = { enabled: () => false, line: () => undefined };
-/** No clock ticks here, so randomness is unused: the search triggers elections itself. */
+/**
+ * A constant stand-in for Raft's random election timeouts. They are irrelevant here, because no clock ticks
+ * and raft_search.ts triggers elections directly.
+ */
 const fixed: Random = { below: () => 0 };
 
 export class ExploredNode {
   readonly id: NodeId;
   raw: RawNode;
   /** The durable state, which survives a crash. */
-  platter: { hardState: HardState; entries: readonly Entry[] };
+  durable: { hardState: HardState; entries: readonly Entry[] };
   /** The write that is waiting for its sync, or null. */
   writing: Pick<Ready, 'hardState' | 'entries' | 'messagesAfterAppend'> | null = null;
   private storage: MemoryStorage;
@@ -38,7 +41,7 @@ export class ExploredNode {
     this.id = id;
     this.voters = voters;
     this.bugs = bugs;
-    this.platter = { hardState: { term: 1, vote: 0 as NodeId, commit: firstIndex }, entries: [] };
+    this.durable = { hardState: { term: 1, vote: 0 as NodeId, commit: firstIndex }, entries: [] };
     [this.storage, this.raw] = this.boot();
   }
 
@@ -52,8 +55,8 @@ export class ExploredNode {
       autoLeave: false,
     };
     storage.applySnapshot({ data: new Uint8Array(), metadata: { index: firstIndex, term: 1, confState } });
-    storage.append(this.platter.entries);
-    storage.setHardState(this.platter.hardState);
+    storage.append(this.durable.entries);
+    storage.setHardState(this.durable.hardState);
     const raw = new RawNode({
       id: this.id,
       storage,
@@ -71,8 +74,8 @@ export class ExploredNode {
 
   /** Serializes everything that determines the node's behaviour. */
   wholeText(): string {
-    const { id, raw, platter, writing } = this;
-    return wholeText([id, raw, platter, writing]);
+    const { id, raw, durable, writing } = this;
+    return wholeText([id, raw, durable, writing]);
   }
 
   /** Processes the node's Ready batches until one needs a sync. Returns the messages to send. */
@@ -111,10 +114,10 @@ export class ExploredNode {
     const [first] = entries;
     const kept =
       first === undefined
-        ? this.platter.entries
-        : this.platter.entries.filter(({ index }) => index < first.index);
-    this.platter = {
-      hardState: hardState ?? this.platter.hardState,
+        ? this.durable.entries
+        : this.durable.entries.filter(({ index }) => index < first.index);
+    this.durable = {
+      hardState: hardState ?? this.durable.hardState,
       entries: first === undefined ? kept : [...kept, ...entries],
     };
   }
@@ -136,7 +139,7 @@ export class ExploredNode {
   }
 }
 
-// --- serialization
+// --- Serializing and cloning node state
 
 /**
  * Serializes any state without field names, so only values of the same shape can be compared. `settings`
@@ -157,7 +160,10 @@ export function wholeText(state: unknown): string {
 /** A renumbering of the nodes: `names[id]` is the new id. */
 export type Renumbering = readonly number[];
 
-/** Serializes a node under a renumbering. Timers are omitted, because no clock ticks. */
+/**
+ * Serializes a node with its member ids mapped through `names`, so that symmetric states can be recognized.
+ * Timers are omitted, because no clock ticks.
+ */
 export function nodeText(node: ExploredNode, names: Renumbering): string {
   const { raft } = node.raw;
   const name = (id: NodeId): number => names[id] ?? 0;
@@ -179,7 +185,7 @@ export function nodeText(node: ExploredNode, names: Renumbering): string {
     detail = byName(progress);
   }
   const { committed, applied } = raft.raftLog;
-  const { writing, platter } = node;
+  const { writing, durable } = node;
   const pending =
     writing === null
       ? ''
@@ -190,7 +196,7 @@ export function nodeText(node: ExploredNode, names: Renumbering): string {
   return [
     `${name(node.id)} ${raft.term} ${name(raft.vote)} ${role.kind} ${detail} ${committed} ${applied}`,
     logText(node.log()),
-    `${hardStateText(platter.hardState, name)} ${logText(platter.entries)}`,
+    `${hardStateText(durable.hardState, name)} ${logText(durable.entries)}`,
     pending,
   ].join('|');
 }
@@ -242,7 +248,10 @@ function cloned(value: unknown, copies: Map<object, unknown>): unknown {
   return copy;
 }
 
-/** Plain objects are spread, so that the copy keeps its V8 hidden class and the raft code stays optimized. */
+/**
+ * Copies an object one level deep. Plain objects are spread, so that the copy keeps its V8 hidden class and
+ * the Raft code stays optimized.
+ */
 function shallowCopy(value: object): object {
   if (Array.isArray(value)) return [...(value as unknown[])];
   const prototype = Object.getPrototypeOf(value) as object | null;

@@ -1,15 +1,18 @@
 import { FailpointCrash } from '../../../core/ports.ts';
 
 /**
- * The armed failpoints of one machine. Each crashes the process once, and stays armed across restarts until
- * then.
+ * The armed failpoints of one machine. Each crashes the process once. It stays armed, even across restarts,
+ * until it fires or is disarmed.
  */
 export class ArmedFailpoints {
   /** The failpoints that have fired, in order. */
   readonly fired: string[] = [];
   private armed: { readonly site: string; skip: number }[] = [];
 
-  /** Arms a failpoint to fire after `skip` more passes. */
+  /**
+   * Arms the failpoint `site`. The process passes it `skip` more times unharmed, and crashes the time after
+   * that.
+   */
   arm(site: string, skip: number): void {
     this.armed.push({ site, skip });
   }

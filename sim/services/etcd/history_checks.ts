@@ -1,9 +1,9 @@
 /**
  * Checks the history that a run's clients observed. Single keys are checked for linearizability by value. If
- * the workload used more of etcd, the whole store is also checked by revisions, watches and leases.
+ * the workload used more of etcd's API, the whole store is also checked by revisions, watches and leases.
  *
- * The history is only guaranteed while Raft's safety is. If disk damage voided safety during the run and a
- * check fails, the history up to that time is checked again.
+ * A correct history is guaranteed only as long as Raft's safety holds. If disk damage voided safety during
+ * the run and a check fails, only the history before that damage is checked again.
  */
 import { checkEtcd } from './checkers/etcd_checks.ts';
 import type { EtcdHistory } from './checkers/history/etcd_history.ts';
@@ -28,11 +28,17 @@ interface CheckFindings {
 
 export interface HistoryCheckResult extends CheckFindings {
   readonly linearizations: LinearizabilityReport['linearizations'];
-  /** The violations that are expected, because safety was no longer guaranteed. */
+  /**
+   * The violations found in the full history of a run in which disk damage voided Raft's safety. They are
+   * reported as expected.
+   */
   readonly expected: readonly Violation[];
 }
 
-/** Checks the cluster's history. `safetyLostNs` is when disk damage voided safety, or -1. */
+/**
+ * Checks the cluster's history. `safetyLostNs` is when disk damage voided Raft's safety guarantees, or -1 if
+ * it never did.
+ */
 export function checkClusterHistory(cluster: Cluster, safetyLostNs: number): HistoryCheckResult {
   const registers = registersOf(cluster.history);
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
@@ -84,11 +90,11 @@ function limitToGuaranteed(
   return { checks, violations: before.violations, expected: whole.violations };
 }
 
-// --- the whole store
+// --- Checking the whole store
 
 /**
- * The limit on attempts to assign revisions that no response accounts for. A thousand attempts take about 50
- * ms.
+ * The step budget of the whole-store check. One step is one attempt to assign a write to a revision that no
+ * response claims. A thousand steps take about 50 ms.
  */
 const storeStepsMax = 60_000;
 /**
@@ -98,9 +104,9 @@ const storeStepsMax = 60_000;
 const halvingsMax = 6;
 
 /**
- * Checks the whole store. With hundreds of unknown outcomes the search may run out of steps. The first half
- * of the history is then checked instead, and so on. This is sound because every prefix of a valid history is
- * valid.
+ * Checks the whole store. If hundreds of operations have unknown outcomes, the check may exceed its step
+ * budget. Only the first half of the history is then checked, then the first quarter, and so on. This causes
+ * no false positives, because every prefix of a valid history is valid.
  */
 function checkWholeStore(history: EtcdHistory): CheckFindings {
   let endNs = Math.max(0, ...history.operations.slice(-1).map(({ callNs }) => callNs));
@@ -122,7 +128,7 @@ function checkWholeStore(history: EtcdHistory): CheckFindings {
   return { checks, violations: result.violations };
 }
 
-// --- history prefixes (a call that returns later has an unknown outcome)
+// --- Truncating a history at a given time (calls that return after it get an unknown outcome)
 
 function historyUntil({ operations, watches, auth = [], ...more }: EtcdHistory, ns: number): EtcdHistory {
   return {

@@ -97,7 +97,8 @@ export const invariantGuarantees = {
 export type InvariantName = keyof typeof invariantGuarantees;
 
 /**
- * The invariants whose violation is not a loss in itself, but explains why a loss happened or could happen.
+ * The invariants that point to a root cause. Violating one does not in itself lose data or break a client
+ * guarantee, but it explains how that happened or could happen.
  */
 export const causeInvariants: ReadonlySet<InvariantName> = new Set(
   Object.keys({ ...orderingGuarantees, ...responseGuarantees, ...auditGuarantees }) as InvariantName[],
@@ -126,7 +127,10 @@ type LogReader = (index: number) => number;
 
 interface EntryFact {
   readonly term: number;
-  /** An entry with the same index and a different term. */
+  /**
+   * The next recorded entry with the same index and a different term, if any. The entries of one index form a
+   * linked list.
+   */
   readonly rival: EntryFact | undefined;
   readonly previousTerm: number;
   readonly hash: number;
@@ -139,7 +143,10 @@ interface AcknowledgedState {
   /** The highest log index acknowledged to a leader, and that entry's term. */
   index: number;
   indexTerm: number;
-  /** The highest consistent index that the member's backend had at a start. */
+  /**
+   * The highest consistent index (the last entry applied to the backend) that the member has recovered at a
+   * start. Later starts must not recover less.
+   */
   consistentIndex: number;
 }
 
@@ -156,7 +163,7 @@ export class Invariants {
   readonly violations: InvariantViolation[] = [];
   /** How many times each invariant was violated. */
   readonly broken = zeros();
-  /** Whether a violation is expected because of disk damage. The cluster sets this hook. */
+  /** Decides whether a violation is expected because of disk damage. `Cluster` sets this hook. */
   expects: (violation: InvariantViolation) => boolean = () => false;
   /** The first few expected violations of each invariant. `brokenAsExpected` counts them all. */
   readonly expected: InvariantViolation[] = [];
@@ -168,7 +175,10 @@ export class Invariants {
   readonly checkCounts = zeros();
   /** The highest index that any member knows to be committed. */
   committedIndex = 0;
-  /** The members that, after a restart, had a different entry in place of one that they had acknowledged. */
+  /**
+   * The members that, after a restart, had a different entry in place of an entry that they had acknowledged.
+   * This happens when a disk fault brings back an old, overwritten end of the log.
+   */
   readonly hasOldTail = new Set<number>();
 
   /** Which entries are actually durable on each member's disk. */
@@ -290,8 +300,8 @@ export class Invariants {
   }
 
   /**
-   * Checks log matching for an entry that a member appends or reads at startup. The preceding entry has
-   * `previousTerm`.
+   * Checks the Log Matching property for an entry that a member appends or reads at startup. `previousTerm`
+   * is the term of the preceding entry, and `hash` is a hash of the entry's content.
    */
   matchLogs(member: number, index: number, term: number, previousTerm: number, hash: number): void {
     this.checkCounts.logMatching++;
@@ -319,11 +329,11 @@ export class Invariants {
     }
   }
 
-  /** Called when a member appends an entry after an entry of `previousTerm`. */
+  /** Called when a member appends an entry. `previousTerm` is the term of the preceding entry. */
   onAppend(member: number, index: number, term: number, previousTerm: number, hash: number): void {
     this.matchLogs(member, index, term, previousTerm, hash);
-    // A new leader replaced a conflicting suffix, so earlier acknowledgements of that suffix no longer bind
-    // the member.
+    // If this entry overwrites entries that the member had acknowledged, a new leader has replaced them. The
+    // member then no longer has to keep them across a restart.
     const acknowledged = this.acknowledgedStates[member] as AcknowledgedState;
     if (index <= acknowledged.index && (index < acknowledged.index || term !== acknowledged.indexTerm)) {
       acknowledged.index = index - 1;
@@ -341,8 +351,8 @@ export class Invariants {
 
   /**
    * Checks that a quorum has durably stored the entry (index, term), which a leader has committed or a member
-   * has acknowledged to a client. If the configuration changed in the same step, a quorum of either `before`
-   * or `after` is enough.
+   * has acknowledged to a client. `before` and `after` are the voters before and after the current step. A
+   * quorum of either is enough.
    */
   onQuorum(member: number, index: number, term: number, before: Voters, after: Voters): void {
     this.checkCounts.quorumDurable++;
@@ -463,11 +473,11 @@ export class Invariants {
 
   /**
    * Checks a member's backend after a start. The backend reflects all entries up to `consistentIndex` and has
-   * the given digest, and the log ends at `lastIndex`. `onApply` then checks the replay of the remaining
-   * entries.
+   * the given digest. The log ends at `lastIndex`. The replay of the remaining entries is checked later, by
+   * `onApply`.
    *
-   * `isDurable` is false if the state was read from unsynced data in the page cache, which a power loss can
-   * still drop.
+   * `isDurable` is false if the state may have been read from unsynced data in the page cache, which a power
+   * loss can still drop.
    */
   onRecoveredState(
     member: number,
@@ -491,7 +501,7 @@ export class Invariants {
         ),
       );
     }
-    // An empty log means a new disk.
+    // Skip this check if the log is empty, because the member then has a new disk.
     if (lastIndex > 0 && consistentIndex < acknowledged.consistentIndex) {
       report((context) =>
         msg(
@@ -556,11 +566,11 @@ export class Invariants {
   }
 }
 
-// --- invariants of a single member
+// --- Invariants of a single member
 
 type LocalInvariant = keyof typeof localGuarantees;
 
-/** The gauges that are checked after every input. */
+/** A member's queue lengths and indexes, which are checked after every input that it handles. */
 export interface MemberGauges {
   readonly inflightMessages: number;
   readonly unappliedEntries: number;
@@ -576,7 +586,7 @@ type QueueLimits = Readonly<
   Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>
 >;
 
-/** A hash of everything that is readable at a revision, given a compaction revision. */
+/** A hash of all data that is readable at `revision` after the compaction at `compactRevision`. */
 interface RevisionHash {
   readonly revision: number;
   readonly compactRevision: number;
@@ -600,7 +610,10 @@ interface LocalState {
    * again.
    */
   overfull: boolean;
-  /** The hashes taken when the current compaction was scheduled. */
+  /**
+   * The hashes of the readable data, taken when the running compaction was scheduled. They must be unchanged
+   * when it finishes.
+   */
   planned: readonly RevisionHash[];
 }
 
@@ -742,13 +755,17 @@ class LocalInvariants {
   /** Called when a member receives a request to create a watch. */
   onWatchRequested(stream: number, { watch_id: id = 0, fragment }: WatchCreateRequest): void {
     const known = this.wantsFragments.get(stream) ?? new Map<number, boolean>();
-    // Skip the size check for a watch id that is requested twice or that the member chooses (id 0), because
-    // its responses cannot be matched to one request.
+    // Record whether the size of this watch's responses must be checked. It is not checked if the watch id
+    // was requested twice, or if the member chooses the id (id 0), because responses cannot then be matched
+    // to one request.
     if (id === 0) known.clear();
     this.wantsFragments.set(stream, known.set(id, fragment === true && !known.has(id) && !known.has(0)));
   }
 
-  /** Checks the size of a watch response, counting only keys and values. A single event may have any size. */
+  /**
+   * If the watch requested fragmented responses, checks that this response is within the size limit, counting
+   * only keys and values. A response with a single event may have any size.
+   */
   onWatchResponse(
     member: number,
     stream: number,
@@ -778,11 +795,11 @@ class LocalInvariants {
       );
   }
 
-  // --- revisions
+  // --- Checking that compactions preserve readable data
 
   /**
-   * Called when a compaction is scheduled and when it finishes, with hashes of some revisions. They must be
-   * equal both times.
+   * Called when a compaction is scheduled, and again (with `isDone`) when it finishes. `hashes` covers the
+   * data that is readable at some revisions. Each revision's hash must be the same in both calls.
    */
   onCompaction(member: number, isDone: boolean, hashes: readonly RevisionHash[]): void {
     const state = this.state[member] as LocalState;

@@ -2,13 +2,13 @@
  * Knobs: limits that each run draws from its seed, as in FoundationDB's simulation.
  *
  * etcd's defaults are sized for a million keys. A short run never fills a WAL segment, splits a response or
- * overflows a queue, so the code for those cases would never run. Half of the catalogue's runs therefore
- * lower some of these limits, usually by a lot. A few are raised instead: a backend that commits rarely loses
- * more in a crash.
+ * overflows a queue, so the code for those cases would never run. Half of the runs of the built-in scenarios
+ * therefore lower some of these limits, usually by a lot. A few limits are raised instead: a backend that
+ * commits rarely loses more in a crash.
  *
  * All members of a run have the same knobs, and a scenario's own settings take precedence. The drawn values
- * are stored in the run's options, where replays, links and forks read them. The shrinker resets them one by
- * one.
+ * are stored in the run's options, so that replays, shared links and forks use the same values. The shrinker
+ * resets them to their defaults one by one.
  */
 import * as z from 'zod';
 import { leaseCheckpointIntervalMs, memberLimits, watchWindow } from '../../../core/limits.ts';
@@ -21,8 +21,8 @@ import { clientTimeoutMs } from './limits.ts';
 import type { MemberSettings } from './scenario.ts';
 
 /**
- * The default of each knob: etcd's own, where etcd has such a setting. A member's knobs have the names in
- * core/limits.ts.
+ * The default of each knob, which is etcd's default where etcd has such a setting. The knobs that configure
+ * members are named as in core/limits.ts.
  */
 const defaults = {
   ...memberLimits,

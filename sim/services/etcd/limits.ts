@@ -1,7 +1,7 @@
 /** The timeouts of a simulated cluster. */
 import { nsPerMs } from '../../../core/limits.ts';
 
-/** How long a member waits for the response to a peer call. */
+/** How long a member waits for the response to a request to another member, other than a Raft message. */
 export const peerCallTimeoutNs = 1000 * nsPerMs;
 /** How long it takes both ends to notice that a watch stream is broken (compare gRPC keep-alive). */
 export const streamTimeoutNs = 2000 * nsPerMs;
@@ -22,10 +22,10 @@ export const livenessTimeoutMs = 20_000;
  */
 export const convergenceTimeoutMs = 10_000;
 /**
- * How long to wait for convergence when disk damage has voided the guarantee. It is short because a follower
- * that lost entries rejects the leader's appends in a tight loop forever.
+ * How long to wait for the members to converge when disk damage means that they are not guaranteed to. The
+ * wait is short because a follower that lost entries rejects the leader's appends in a tight loop forever.
  */
 export const unguaranteedTimeoutMs = 1000;
 
-/** How long the final reads may take after an invariant has been violated. */
+/** How long the reads at the end of a run may take if an invariant has already been violated. */
 export const brokenTimeoutMs = 5000;

@@ -96,7 +96,10 @@ class ProgressExplainer {
     return msg('waiting/in-role', '{role}, {state}', { role, state: this.describeCandidate(process) });
   }
 
-  /** Returns why a member cannot respond to anything, or null if it can. */
+  /**
+   * Returns why a member cannot respond to anything (it is down, starting or paused), or null if it can
+   * respond.
+   */
   private describeUnavailability(process: MemberProcess): StructuredMessage | null {
     if (process.booting) {
       return process.disk.stalled
@@ -122,7 +125,7 @@ class ProgressExplainer {
     return msg('waiting/never-started', 'is down: it was never started');
   }
 
-  // --- what each role waits for
+  // --- Describing what a leader, candidate or follower is waiting for
 
   private describeLeader({ number: leader, member }: MemberProcess): StructuredMessage {
     if (member === null) return msg('waiting/down', 'is down');
@@ -161,7 +164,7 @@ class ProgressExplainer {
 
   private describeCandidate({ number: candidate, member }: MemberProcess): StructuredMessage {
     const { term = 0 } = member ?? {};
-    // Pre-votes are not recorded by the members that grant them.
+    // Members do not record the pre-votes that they grant, so all other voters are listed as missing.
     if (member?.role === 'preCandidate') {
       const others = this.voters.filter((voter) => voter !== candidate);
       return msg('waiting/pre-vote-quorum', 'needs the pre-votes of {quorum}, including its own: {missing}', {
@@ -226,7 +229,10 @@ class ProgressExplainer {
     });
   }
 
-  /** Explains why each of these voters has not responded. `term` is the election's term, or 0. */
+  /**
+   * Explains why each of these voters has not responded to `requester`. `term` is the term of the requester's
+   * election, or 0 if it is not waiting for votes.
+   */
   private missing(requester: number, voters: readonly number[], term = 0): StructuredMessage {
     const reasons = voters.map((voter) => {
       const { member } = this.process(voter);
@@ -307,8 +313,8 @@ function withDiskState(state: StructuredMessage, { disk, member }: MemberProcess
 type Overdue = PendingMessage<'seconds'>;
 
 /**
- * Returns the key under which a pending obligation's deadline is tracked. The key includes the description's
- * fields, so the deadline restarts when progress changes one of them.
+ * Returns the key under which the deadline of some pending work is tracked, given the work's description. The
+ * key includes the description's fields, so the deadline restarts when progress changes one of them.
  */
 function obligationKey({ messageId, fields }: StructuredMessage): string {
   return messageId + JSON.stringify(fields);
@@ -324,7 +330,7 @@ function names(members: readonly number[]): MessageField {
     : members.map((member) => `n${member}`);
 }
 
-// --- deadlines
+// --- Liveness deadlines
 
 /**
  * A liveness property. It lists obligations, such as "this follower must catch up", and is violated if one of
@@ -340,7 +346,10 @@ interface LivenessRule {
 }
 
 const pollIntervalNs = 100 * nsPerMs;
-/** A member whose syncs take longer than this on average is exempt from deadlines. */
+/**
+ * A member whose disk syncs take longer than this on average does not count as healthy, so most liveness
+ * deadlines do not apply to it.
+ */
 const slowSyncNs = 10 * nsPerMs;
 
 const livenessRules: readonly LivenessRule[] = [
@@ -475,8 +484,9 @@ const livenessRules: readonly LivenessRule[] = [
   // Expired leases must be revoked. The deadline allows for the leader scanning for them only every 500 ms,
   // and for it retrying a lost revoke after 3 s.
   { withinMs: 10_000, pending: (health) => (health.hasQuorum ? unrevoked(health, 0) : []) },
-  // A tighter deadline applies to leases that expire while there are no faults. It restarts after an auth
-  // change or an alarm because, as in etcd, either can make a pending revoke fail.
+  // A tighter deadline applies to leases that expired while there were no faults. It does not apply to leases
+  // that expired before the last auth change or alarm change because, as in etcd, either can make a pending
+  // revoke fail.
   {
     withinMs: 700,
     pending: (health) =>
@@ -621,8 +631,9 @@ const livenessRules: readonly LivenessRule[] = [
 ];
 
 /**
- * Returns the requests that a running member has left without a response beyond its request timeout. No fault
- * excuses that. Only a compaction or defragmentation that is still in progress may take longer.
+ * Describes the oldest request, if any, that a running member has left without a response beyond its request
+ * timeout. Network and disk faults are no excuse. The exceptions are a member with an inaccurate clock, and a
+ * compaction or defragmentation that is still in progress.
  */
 function missedTimeouts(
   { number, serves, clock, config, disk, member, openRequests, openV2Calls }: MemberProcess,
@@ -694,14 +705,16 @@ function awaitsNext({ watches, store }: MemberState): boolean {
 }
 
 /**
- * Returns the lease that each leader should revoke next, if it expired after `fromNs`. A leader whose
- * proposal would be dropped or rejected is exempt.
+ * Describes the earliest expired lease that each healthy leader has not revoked yet, if it expired after
+ * `fromNs`. A leader is skipped during a leadership transfer or a CORRUPT alarm, because its revoke would be
+ * dropped or rejected.
  */
 function unrevoked({ leaders, healthy }: ClusterHealth, fromNs: number): Overdue[] {
   return leaders.flatMap((leader) => {
     const { number, member, clock } = leader;
     const state = member?.transferee === 0 && healthy.includes(leader) ? member.state : null;
-    // Compute expiry here, so that a bug in the lessor's own ordering is caught.
+    // Find the expired leases by scanning all leases rather than through the lessor's expiry queue, so that a
+    // bug in that queue is caught.
     const overMs = Math.floor(clock.nowNs() / nsPerMs);
     const over = (state === null || state.alarms.has('CORRUPT') ? [] : state.lessor.list()).filter(
       ({ expiryMs }) => expiryMs <= overMs,
@@ -834,8 +847,8 @@ export class LivenessChecker {
   }
 
   /**
-   * Checks the leaders' lease deadlines directly. A deadline that is too early is usually renewed before a
-   * client can notice.
+   * Checks the lease expiry times in the leaders' memory. Clients would rarely notice an expiry time that is
+   * too early, because they usually renew the lease before it.
    */
   private checkLeaseDeadlines(leaders: readonly MemberProcess[], nowNs: number): void {
     const { processes, world } = this.cluster;
@@ -850,7 +863,7 @@ export class LivenessChecker {
 
 /** A background task that a member must run on its own. */
 interface MaintenanceTask {
-  /** How long the member's settings allow the task to be delayed. */
+  /** How long the member's settings allow it to delay this task. */
   readonly waitsMs: (config: MemberConfig) => number;
   /**
    * Describes the pending work, or returns null. The description's fields must change with any progress.
@@ -867,8 +880,8 @@ const maintenancePollIntervalNs = 1000 * nsPerMs;
 const maintenanceGraceMs = 4000;
 
 /**
- * Parses the index in the name of a WAL segment or snapshot. This avoids core's own parsers, because a file
- * that they overlook would never be purged.
+ * Parses the log index in the name of a WAL segment or snapshot file. It deliberately does not reuse the
+ * parsers in core/, so that it can detect files that those parsers overlook and therefore never purge.
  */
 function indexIn(name: string): number {
   const [digits] = /[\da-f]{16}(?=\.)/.exec(name) ?? [];
@@ -1000,8 +1013,8 @@ class MaintenanceChecker {
     this.sinceNs = new Map();
     for (const process of healthy) {
       const { number, member, incarnation, disk, config } = process;
-      // Skip a disk that is still finishing a slow sync, and one on which a fault took effect, which may hold
-      // any files.
+      // Skip a member whose disk is still finishing a slow sync. Also skip one whose disk was affected by a
+      // fault, because that disk may hold arbitrary files.
       if (member === null || disk.busyUntilNs > nowNs + pollIntervalNs || disk.faultsHit > 0) continue;
       invariants.checkCounts.maintenance++;
       invariants.audit.check(member, config, process.tokenHolders);
@@ -1023,8 +1036,8 @@ class MaintenanceChecker {
 }
 
 /**
- * A snapshot, taken at one poll, of the active faults that could block progress. A member that is not known
- * to be healthy is exempt from deadlines.
+ * The state of the cluster's members and network at one liveness poll, used to tell whether a fault could be
+ * blocking progress. Most deadlines apply only to the members in `healthy`.
  */
 class ClusterHealth {
   readonly leaders: readonly MemberProcess[];
@@ -1074,8 +1087,8 @@ class ClusterHealth {
   }
 
   /**
-   * Whether the leader is cut off from a quorum of voters. Returns false while it still receives follower
-   * responses, because a fault may be replaying old ones.
+   * Whether the leader is cut off from a quorum of voters. Returns false if the leader recently received a
+   * follower's response, because an injected fault may be replaying old responses.
    */
   isCutOffFromQuorum({ number, member, followerResponseNs }: MemberProcess): boolean {
     const { network, scheduler } = this.cluster.world;

@@ -15,15 +15,16 @@ import type { Cluster } from './cluster.ts';
  * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
  */
 export interface EtcdVerbs extends EtcdFaultMethods {
-  /** A member's commit index. It is 0 while the member is down, and for member 0. */
+  /** Returns a member's commit index. Returns 0 if the member is down, or if `member` is 0 (no member). */
   commitIndex(member: MachineRef): number;
-  /** The injected bugs that the member has from its next start on. */
+  /** Returns the injected bugs that the member will have from its next start on. */
   bugsOf(member: MachineRef): readonly BugId[];
   /** Gives the member exactly these bugs from its next start on, which models a cluster of mixed versions. */
   version(member: MachineRef, bugs: readonly BugId[]): void;
   /**
-   * Arms a random quarter of each member's failpoints (default: all members). Each fires with probability 1/4
-   * per pass, as in FoundationDB's buggify. Returns how many were armed.
+   * Arms a random quarter of each member's failpoints (default: all members). Each armed failpoint has a 1 in
+   * 4 chance of firing each time that it is reached, as in FoundationDB's buggify. Returns how many were
+   * armed.
    */
   armFailpoints(members?: MachineList): number;
   /** Disarms the failpoints that have not fired (default: of all members). */

@@ -1,6 +1,7 @@
 /**
- * Observes one member. The member reports each step through `MemberObserver`, and after every input its state
- * is compared with the previous one. Changes are written to the trace and passed to the invariants.
+ * Observes one member. The member reports each step through `MemberObserver`. After each input that the
+ * member handles, its state is also compared with its state before that input. Changes are written to the
+ * trace and passed to the invariants.
  *
  * At risky points it also tests crash recovery: it simulates a power loss on a copy of the disk and boots
  * from that copy, without affecting the run. This happens after a snapshot becomes durable, after the log's
@@ -58,10 +59,13 @@ const rareSites: ReadonlySet<FailpointSite> = new Set(
   failpointSites.filter((site) => /Snap|defrag|Release/.test(site)),
 );
 
-/** An allowance for time that a clock may have lost to earlier drift. */
+/**
+ * Extra time before a member's in-memory log must be compacted. An earlier clock fault may have delayed the
+ * member's timers.
+ */
 const clockSlackMs = 10_000;
 
-/** How many syncs of each kind of file a machine's disk has completed, including failed syncs. */
+/** How many syncs a machine's disk has finished, for each kind of file. Failed syncs are included. */
 export interface SyncsDone {
   log: number;
   /** Syncs of new WAL segments that do not have their final name yet. */
@@ -96,7 +100,7 @@ export interface WatchedProcess {
   appliedRevision: number;
 }
 
-/** The state last written to the trace. */
+/** The member's Raft state as of the last call of `compare`, used to detect changes. */
 interface TracedState {
   role: RoleName;
   term: number;
@@ -113,21 +117,29 @@ export class Observation implements MemberObserver {
   private readonly seen: TracedState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
   private appendedIndex = 0;
   /**
-   * The member's applied index at its last log append, and at the append before that. Raft had applied at
-   * least that much when it accepted the entries that were appended next.
+   * `appliedAtAppend` is the member's applied index at its most recent log append. `appliedBefore` is its
+   * applied index one append earlier.
+   *
+   * `onEmpty` needs to know what the leader had applied when it dropped a membership change. The leader makes
+   * that decision some time before the append, so `appliedBefore` serves as a lower bound.
    */
   private appliedAtAppend = 0;
   private appliedBefore = 0;
   /** The indexes of the membership changes in the member's log, ascending. */
   private changes: number[] = [];
-  /** The member list now, and before the last change. */
+  /**
+   * The cluster's member list as this member knows it now, and as it was before the last membership change.
+   */
   private members: readonly ClusterMember[] = [];
   private membersBefore: readonly ClusterMember[] = [];
   private snapshotsUnderWay = 0;
   private snapshotReportedNs = -Infinity;
   private readonly gauges: Gauges = emptyGauges();
   private configuration: Configuration | null = null;
-  /** The newest entry that was acknowledged to a client during the current input. */
+  /**
+   * The index and term of the newest entry that the member acknowledged to a client while handling the
+   * current input. The index is 0 if there is none.
+   */
   private acknowledgedIndex = 0;
   private acknowledgedTerm = 0;
   /** Whether the page cache held unsynced data when the member started. */
@@ -145,11 +157,14 @@ export class Observation implements MemberObserver {
    * neither.
    */
   private snapshotEvent: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
-  /** Whether the state was loaded from a backend during the current input. */
+  /**
+   * Whether the member loaded its state from a backend (at startup or from a snapshot) while handling the
+   * current input.
+   */
   private isRestored = false;
-  /** Whether log entries were replaced during the current input. */
+  /** Whether the member overwrote existing log entries while handling the current input. */
   private hasReplacedTail = false;
-  /** Whether entries were appended during the current input. */
+  /** Whether the member appended log entries while handling the current input. */
   private hasAppended = false;
   private lastSite: FailpointSite | null = null;
   private knowsCompactions = false;
@@ -167,8 +182,9 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Called when the member first relies on the log that it found at startup. It must have synced the log by
-   * then, because it cannot know whether the log was only in the page cache.
+   * Called whenever the member applies an entry, acknowledges entries or votes. The first time after it
+   * started on an existing log, checks that it has synced that log. The sync is required because the log may
+   * have been only in the page cache.
    */
   onLogUsed(use: keyof typeof logUses): void {
     if (!this.hasFoundLog) return;
@@ -204,7 +220,8 @@ export class Observation implements MemberObserver {
     if (led !== null)
       world.invariants.ordering.onLeaderAppend(process.number, first.term, first.index, led.voters);
     if (process.config.autoCompaction.mode !== 'off') this.noteCompactions(entries);
-    // Skip the entries with which a new cluster adds its initial members.
+    // Fire the trigger for membership changes, except for the entries with which a new cluster adds its
+    // initial members.
     if (hasChange && first.index > world.options.members) world.onTrigger('change', process.number);
     if (first.index <= this.appendedIndex) {
       world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
@@ -216,8 +233,8 @@ export class Observation implements MemberObserver {
 
   /**
    * Adds the compaction requests among these log entries to the history, so that the checkers know about
-   * automatic compactions. Those are indistinguishable from a client's, so a client's compaction is recorded
-   * twice.
+   * automatic compactions. In the log, an automatic compaction looks the same as a client's compaction, so a
+   * client's compaction is recorded twice.
    */
   private noteCompactions(entries: readonly Entry[]): void {
     for (const entry of entries) {
@@ -240,8 +257,10 @@ export class Observation implements MemberObserver {
 
   /**
    * Called for an empty log entry that is not the first of its term. A leader appends such an entry in place
-   * of a membership change that it drops. That is allowed only if another change is pending, or if a new
-   * leader has not yet applied the entries of earlier terms, which could contain one.
+   * of a membership change that it drops. Dropping is allowed in only two cases:
+   *
+   * - Another membership change is pending.
+   * - The leader has not yet applied the entries of earlier terms, which could contain a membership change.
    */
   private onEmpty({ index, term, type }: Entry): void {
     const { member, number } = this.process;
@@ -277,8 +296,8 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Checks that the in-memory log was compacted after a snapshot, unless a follower that was sent a snapshot
-   * may still need it.
+   * Checks that the member compacted its in-memory log after it saved a snapshot. The check is skipped if the
+   * member recently sent a snapshot, because the receiving follower may still need the entries.
    */
   private checkLogCompacted(member: Member): void {
     const { number, config, clock } = this.process;
@@ -301,7 +320,8 @@ export class Observation implements MemberObserver {
         world.invariants.logs.holds(process.number, entry.index, entry.term),
       );
     this.onLogUsed('apply');
-    // Proposal ids derive from the clock, so they are only checked while it is accurate.
+    // If the member has just responded to this entry's proposal, check that the proposal id is unique. Ids
+    // derive from the clock, so this is checked only while the clock is accurate.
     const read =
       entry.index === this.acknowledgedIndex && entry.type === EntryType.normal && process.clock.isTrue
         ? entryRequests.of(entry)
@@ -415,7 +435,10 @@ export class Observation implements MemberObserver {
     world.onTrigger('start', process.number);
   }
 
-  /** Checks log matching for the entries read at a start. The entry before them has `snapshotTerm`. */
+  /**
+   * Checks the Log Matching property for the entries that a member read at startup. `snapshotTerm` is the
+   * term of the entry just before them.
+   */
   private matchRecoveredLog(snapshotTerm: number, entries: readonly Entry[]): void {
     let before = snapshotTerm;
     for (const entry of entries) {
@@ -457,7 +480,10 @@ export class Observation implements MemberObserver {
     world.trace.add(Kind.failed, process.number, process.cause, world.trace.string(reason));
   }
 
-  /** Compares the member's state with the last traced state. Called after every input. */
+  /**
+   * Called after each input that the member handles. Compares the member's state with its previous state,
+   * writes the changes to the trace and checks the invariants.
+   */
   compare(): void {
     const { seen, process, world } = this;
     const member = process.member;
@@ -510,8 +536,8 @@ export class Observation implements MemberObserver {
     if (member.failed || this.process.disk.faultsHit > 0) return;
     const count = this.countOccurrence(kind);
     if (!testedOccurrences.includes(count)) return;
-    // A just replaced log tail is only in the page cache. Keep the unsynced writes in that case, or the test
-    // would not exercise the new tail.
+    // If the end of the log was just overwritten, the new entries are only in the page cache. Keep unsynced
+    // writes in that case, so that the test covers those entries.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
     this.bootAfterPowerLoss(
       member,
@@ -522,9 +548,9 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Returns a suffix that marks a crash point at a WAL segment boundary, or an empty string. Such points are
-   * sampled separately, because a boot must pick the right segment there. The suffix is part of a random
-   * stream's label.
+   * Returns a suffix for a crash point's name if the point lies at a WAL segment boundary, or else an empty
+   * string. Such points are counted and sampled separately, because a boot must pick the right segment there.
+   * The suffix is part of a random stream's label, so changing its text changes the run.
    */
   private segmentBoundaryLabel(): string {
     const { disk, syncsDone } = this.process;
@@ -537,7 +563,7 @@ export class Observation implements MemberObserver {
 
   /**
    * Called when the member passes a failpoint. During rare operations, such as snapshots and defragmentation,
-   * it also tests crash recovery, once per run for each pair of consecutive failpoints.
+   * it may also test crash recovery. Each pair of consecutive failpoints gets one 1 in 4 chance per run.
    */
   onFailpoint(site: FailpointSite): void {
     if (site === 'beforeCommit') this.world.onTrigger('commit', this.process.number);
@@ -582,8 +608,8 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Checks that a committed entry is durable on a quorum. The configuration may have changed during the same
-   * input.
+   * Checks that a committed entry is durable on a quorum. `before` is the voter configuration before the
+   * current input, which may have changed it.
    */
   private quorum(before: Configuration | null, index: number, term: number): void {
     const { configuration, world, process } = this;
@@ -606,7 +632,8 @@ export class Observation implements MemberObserver {
   }
 
   /**
-   * Hashes the readable data when a compaction is scheduled and when it finishes. The hashes must be equal.
+   * Called when a compaction is scheduled (`isPlanned`) and when it finishes. Checks that the readable data
+   * has the same hash both times, and that the finished compaction removed all unreadable data.
    */
   private onCompaction(member: Member, isPlanned: boolean): void {
     const { store } = member;

@@ -135,8 +135,8 @@ type ReportViolation = (
 
 /**
  * For how long after a message from its leader a follower must not vote for another member or campaign. The
- * election timeout is ten ticks of 100 ms. One tick is subtracted because it may fire at once, and another
- * for slack.
+ * election timeout is ten ticks of 100 ms. One tick is subtracted because the first tick may come right after
+ * the message, and a second tick is subtracted for slack.
  */
 const leaderTrustedNs = 800 * nsPerMs;
 /**
@@ -152,7 +152,7 @@ const leaseSlackMs = 3000;
 /** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
 
-/** What a leader has sent and had acknowledged in its current term. */
+/** What a leader has sent in its current term, and what its followers have acknowledged. */
 interface LeaderTermState {
   term: number;
   /**
@@ -197,7 +197,10 @@ export class OrderingInvariants {
   private readonly report: ReportViolation;
   private readonly checkCounts: Record<OrderingInvariant, number>;
   private readonly leaderState: LeaderTermState[] = [];
-  /** By follower: the highest index that is known to match the log of the newest term's leader. */
+  /**
+   * By follower: the newest term in which it accepted an append, and the highest index at which its log is
+   * known to match that term's leader.
+   */
   private readonly matched: { readonly term: number; index: number }[] = [];
   /**
    * The pre-vote requests that a member may grant, because it had not recently heard from a leader when they
@@ -301,9 +304,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a leader appends entries from `index` on. Checks that it has already sent them to every
-   * caught-up follower. This is checked directly because the next heartbeat would make the leader send them
-   * anyway, and so hide the bug.
+   * Called when a leader appends entries from `index` on to its own log. Checks that it has already sent them
+   * to every follower that has all earlier entries. A deadline could not detect a missing send, because the
+   * next heartbeat makes the leader send the entries anyway.
    */
   onLeaderAppend(leader: number, term: number, index: number, voters: readonly number[]): void {
     const { acknowledged, sent } = this.leaderStateOf(leader, term);
@@ -324,7 +327,10 @@ export class OrderingInvariants {
         );
   }
 
-  /** Called when a leader has accepted a request to transfer leadership to `target`. */
+  /**
+   * Called when a leader has accepted a request to transfer leadership to `target`. Checks that the transfer
+   * has started. `transferee` is the member that the leader is actually transferring to.
+   */
   onTransfer(leader: number, target: number, transferee: number): void {
     if (target !== leader && target !== transferee)
       this.report(
@@ -341,7 +347,10 @@ export class OrderingInvariants {
       );
   }
 
-  /** Called when a leader whose log ends at `index` sends MsgTimeoutNow (Raft thesis 3.10). */
+  /**
+   * Called when a leader whose log ends at `index` sends MsgTimeoutNow. Checks that the receiver has
+   * acknowledged the whole log (Raft thesis 3.10).
+   */
   onTimeoutNow(leader: number, term: number, to: number, index: number): void {
     this.checkCounts.leaderStability++;
     if ((this.leaderStateOf(leader, term).acknowledged[to] ?? 0) < index)
@@ -398,7 +407,10 @@ export class OrderingInvariants {
     this.report('followerCommit', description, [member]);
   }
 
-  /** Called when a member acknowledges an entry beyond its commit index. */
+  /**
+   * Called when a member acknowledges an entry beyond its commit index. Checks that the leader of this term
+   * has sent it that entry.
+   */
   onAcknowledged(member: number, term: number, index: number): void {
     const matched = this.matched[member];
     this.checkCounts.followerCommit++;
@@ -555,8 +567,8 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a member grants a vote or pre-vote. One wrong vote rarely elects a leader, so Leader
-   * Completeness alone would seldom catch it.
+   * Called when a member grants a vote or pre-vote. Checks that the candidate's log was up to date. One wrong
+   * vote rarely elects a leader, so the Leader Completeness check alone would seldom catch it.
    */
   onVoteOrPreVoteGranted(member: number, candidate: number, term: number): void {
     this.checkCounts.upToDateVotes++;
@@ -570,8 +582,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a member campaigns after an election timeout. `silenceNs` is as in `onVote`. `skippedPreVote`
-   * is whether it raised its term without a required pre-vote.
+   * Called when a member campaigns after an election timeout. `silenceNs` is the time since its leader's last
+   * message, or Infinity if it had no leader. `skippedPreVote` is true if it raised its term without a
+   * required pre-vote.
    */
   onTimeout(member: number, silenceNs: number, skippedPreVote: boolean): void {
     this.checkCounts.leaderStability++;
@@ -591,14 +604,17 @@ export class OrderingInvariants {
     );
   }
 
-  /** Called when a member receives a pre-vote request. `silenceNs` is as in `onVote`. */
+  /**
+   * Called when a member receives a pre-vote request. `silenceNs` is the time since its leader's last
+   * message, or Infinity if it had no leader.
+   */
   onPreVoteRequest(member: number, candidate: number, term: number, silenceNs: number): void {
     if (silenceNs >= leaderTrustedNs) this.allowedPreVotes.add(`${member} ${candidate} ${term}`);
   }
 
   /**
-   * Called when a member grants a pre-vote. The response can wait for the disk, so the check uses the state
-   * when the request arrived.
+   * Called when a member grants a pre-vote. Checks that it had not recently heard from a leader. The response
+   * can be delayed by a disk sync, so the check uses the member's state when the request arrived.
    */
   onPreVote(member: number, candidate: number, term: number): void {
     this.checkCounts.leaderStability++;
@@ -644,8 +660,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a leader renews a lease without waiting. After a pause it needs fresh heartbeat responses,
-   * because those queued during the pause prove nothing.
+   * Called when a leader renews a lease without first confirming its leadership. If the leader was paused,
+   * checks that a quorum has acknowledged a heartbeat sent after the pause. Responses that were queued during
+   * the pause do not prove that it is still the leader.
    */
   onRenewedAtOnce(leader: number, term: number, voters: Voters): void {
     const { lastPause, heartbeatAcks } = this.leaderStateOf(leader, term);
@@ -663,8 +680,8 @@ export class OrderingInvariants {
   }
 
   /**
-   * Records the TTL that a member returned for a request that arrived at `arrivedNs`. A deposed leader's
-   * responses are ignored, because the new leader cannot know them.
+   * Records the TTL that a member returned for a lease request that arrived at `arrivedNs`. A deposed
+   * leader's responses are ignored, because the new leader does not know about them.
    */
   onLeaseResponse(
     term: number,
@@ -674,7 +691,10 @@ export class OrderingInvariants {
     if (term >= this.newestTerm) this.leaseDeadlines.set(ID, { ttl, untilNs: arrivedNs + ttl * nsPerSecond });
   }
 
-  /** Checks a leader's lease deadlines. Only valid while all clocks are accurate. */
+  /**
+   * Checks that a leader would expire each lease neither too early nor too late. Call it only while all
+   * clocks are accurate.
+   */
   onLeaseTimes(
     leader: number,
     term: number,
@@ -741,7 +761,10 @@ export class OrderingInvariants {
     this.ended.set(stream, null);
   }
 
-  /** Called when a client resumes a watch at `revision` on a new stream. */
+  /**
+   * Called when a client resumes a watch at `revision` on a new stream. Checks that this is `nextRevision`,
+   * the first revision that the watch has not received yet.
+   */
   onResumed(client: number, watch: number, revision: number, nextRevision: number): void {
     this.checkCounts.resumedWatches++;
     if (revision === nextRevision) return;
@@ -753,7 +776,10 @@ export class OrderingInvariants {
     this.report('resumedWatches', description, []);
   }
 
-  /** Called when a client sends a request to create a watch. */
+  /**
+   * Called when a client sends a request to create or resume a watch. Checks that the watch has not been
+   * canceled.
+   */
   onWatchRequested(client: number, isOpen: boolean): void {
     this.checkCounts.resumedWatches++;
     if (!isOpen)
@@ -775,7 +801,7 @@ export class OrderingInvariants {
   ): void {
     this.checkCounts.watchDelivery++;
     if (responseKey(response) === responseKey(expected)) return;
-    const [given, next] = [formatWatchUpdate(response), sendText(expected)];
+    const [given, next] = [formatWatchUpdate(response), formatWatchUpdate(expected)];
     const description = msg(
       'client/wrong-watch-response',
       '{client} reads {given} from watch {watch}, but the next response was {next}',
@@ -849,8 +875,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when a member serves a linearizable read. This catches stale reads that the history would show
-   * only if a client had already seen the missing write.
+   * Called when a member serves a linearizable read. Checks that it has applied `committedIndex`, the highest
+   * index committed when the read arrived. The history checkers would catch such a stale read only if a
+   * client had already seen the missing write.
    */
   onRead(member: number, appliedIndex: number, committedIndex: number): void {
     this.checkCounts.confirmedReads++;
@@ -863,7 +890,7 @@ export class OrderingInvariants {
     this.report('confirmedReads', description, [member]);
   }
 
-  // --- reads that followers forward to the leader
+  // --- Checking ReadIndex requests that followers forward to the leader
 
   private leaderStateOf(leader: number, term: number): LeaderTermState {
     let known = this.leaderState[leader];
@@ -900,8 +927,9 @@ export class OrderingInvariants {
   }
 
   /**
-   * Called when the leader sends MsgReadIndexResp. The message can wait for the disk, and the voters may
-   * change meanwhile.
+   * Called when the leader sends MsgReadIndexResp. Checks that a quorum acknowledged a heartbeat that was
+   * sent after the read arrived. The voters may have changed while the read was pending, so a quorum of any
+   * of those configurations is accepted.
    */
   onReadConfirmed(leader: number, term: number, to: number, context: ByteString, voters: Voters): void {
     const { reads, heartbeatAcks } = this.leaderStateOf(leader, term);
@@ -923,8 +951,8 @@ export class OrderingInvariants {
 }
 
 /**
- * Returns a key for comparing watch responses. Two responses have the same key if they cover the same
- * revisions.
+ * Returns a summary of a watch response for comparing two responses. It covers the kind, the revision and the
+ * number of events, but not the events' content.
  */
 function responseKey(response: WatchUpdate | null): string | null {
   if (response === null) return null;

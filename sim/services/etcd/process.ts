@@ -91,17 +91,24 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   heartbeatSentNs = -Infinity;
   confirmedCommit = 0;
   /**
-   * The id of a put request that arrived while the member knew no leader, or null. The member's next proposal
-   * clears it.
+   * The id of a put request that is waiting because the member knew no leader when it arrived, or null. It is
+   * cleared when the member forwards any proposal or becomes leader. A liveness check uses it to detect a put
+   * that is never proposed.
    */
   unproposed: RequestId | null = null;
   peerActivity = new PeerActivity(this.clock);
-  /** By member: how many HashKV requests this member has sent to it. */
+  /**
+   * By member: how many HashKV requests this member has sent to it. Used to verify that the periodic
+   * corruption check runs.
+   */
   readonly hashRequestCounts: number[] = [];
   private tokens: TrackedTokens | null = null;
-  /** The receivers of the gateway's watch streams, by stream id. */
+  /**
+   * By stream id: the callback that passes the member's watch frames to the gateway process on the same
+   * machine.
+   */
   private readonly localStreams = new Map<number, (frame: StreamFrame) => void>();
-  /** Whether the member has ever been leader. */
+  /** Whether the member has ever been leader. See `startConfig`. */
   private hasLed = false;
   private pausedNs = 0;
   /** The kind of input that the member is handling, as an `Input` value. */
@@ -116,12 +123,21 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** The requests that have no response yet, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
   readonly openV2Calls = new Map<RequestId, OpenV2Call>();
-  /** The watch streams on which the member has sent a response since their last progress request. */
+  /**
+   * The watch streams on which the member has sent a response since their last progress request. Used to
+   * detect a progress request that the member ignores.
+   */
   private readonly respondedStreams = new Set<number>();
   private nextRequest = 1;
-  /** The id of the last request that succeeded. */
+  /**
+   * The id of the last request that succeeded. It tells whether a request that was answered immediately was
+   * accepted or rejected.
+   */
   private succeeded = 0;
-  /** The id of the last watch stream that the member closed. */
+  /**
+   * The id of the last watch stream that the member closed. It tells whether a new stream was rejected
+   * immediately.
+   */
   private refusedStream = -1;
   private lastPeerResponse: PeerResponse | null = null;
 
@@ -188,7 +204,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return this.member;
   }
 
-  // --- lifecycle
+  // --- Starting, pausing and stopping the process
 
   boot(incarnation: number): void {
     if (incarnation !== this.incarnation) return;
@@ -223,7 +239,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   /**
    * Returns the configuration for the next start. `forceNewCluster` is turned off once the member has been
-   * leader, because it discards uncommitted entries and could then lose acknowledged writes.
+   * leader. That option discards uncommitted entries, which from then on could include acknowledged writes.
    */
   private startConfig(): MemberConfig {
     const config = this.bugs === this.config.bugs ? this.config : { ...this.config, bugs: this.bugs };
@@ -240,7 +256,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * Enables or disables an injected bug from the next start on, which models another version of the program.
+   * Enables or disables an injected bug from the member's next start on, which models running another version
+   * of etcd.
    */
   switchBug(bug: string, on: boolean): void {
     if (!isBugId(bug)) return;
@@ -269,7 +286,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     super.resume(cause);
   }
 
-  /** SIGTERM: the process exits once the member has synced everything. A paused process is resumed first. */
+  /**
+   * Sends SIGTERM. The process exits once the member has synced everything. A paused process is resumed
+   * first.
+   */
   terminate(cause = -1): void {
     if (this.paused) this.resume(cause);
     this.handle(Input.terminate, cause, 0, null);
@@ -291,7 +311,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.openV2Calls.clear();
   }
 
-  // --- inputs
+  // --- Passing timers, messages and requests to the member
 
   override timer(token: Token, incarnation: number): void {
     if (incarnation !== this.incarnation || this.member === null) return;
@@ -333,9 +353,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * Records how much of the log an incoming append confirms as matching the leader's. It confirms nothing
-   * unless its previous entry matches. It never confirms entries beyond its last one, which may be left over
-   * from another term.
+   * Records up to which index an incoming append proves that the member's log matches the leader's. If the
+   * append's previous entry does not match, it proves nothing. Otherwise the proof ends at the append's last
+   * entry, because later entries in the member's log may be left over from another term.
    */
   private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
     const own = this.requireMember().termAt(index);
@@ -351,7 +371,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const lastTerm = member.termAt(lastIndex);
     if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
       ordering.onUpToDate(this.number, from, term);
-    // A pre-vote for a term that has already begun cannot depose the leader.
+    // A pre-vote for a term that has already begun cannot depose the leader, so granting it is always allowed
+    // (Infinity).
     if (type === MessageType.preVote)
       ordering.onPreVoteRequest(
         this.number,
@@ -379,8 +400,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /**
-   * Returns the time since the leader's last message, or Infinity if the member has no leader or its clock is
-   * wrong.
+   * Returns the time since the member last received a message from its leader. Returns Infinity if the member
+   * is not a follower with a known leader, or if its clock is inaccurate.
    */
   private leaderSilenceNs(): number {
     const { role, leader } = this.requireMember();
@@ -565,7 +586,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (this.member?.failed === true || this.member?.stopped === true) this.end();
   }
 
-  // --- ports
+  // --- The network, random and log interfaces that the member calls
 
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
     const { number: from, incarnation } = this;
@@ -612,7 +633,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.world.onTrigger('snapshotSent', this.number);
   }
 
-  /** Reports an outgoing message to the invariants. Whatever it acknowledges must survive a crash. */
+  /**
+   * Reports an outgoing Raft message to the invariants. For example, they record each acknowledged entry and
+   * granted vote, because those must survive a crash.
+   */
   private observeSend(message: Message): void {
     const { invariants } = this.world;
     if (message.type === MessageType.appResp && !messageReject(message)) {
@@ -786,7 +810,7 @@ interface ArrivedSnapshot {
   readonly database: Uint8Array;
 }
 
-/** The token of the simulator's own requests. It has root's permissions. */
+/** The auth token of the simulator's own requests. It has root's permissions. */
 export const simulatorToken = fromText('world.0');
 
 class SimulatorTokens extends TrackedTokens {
@@ -795,7 +819,10 @@ class SimulatorTokens extends TrackedTokens {
   }
 }
 
-/** Gives a member one input. The meaning of `token` and `payload` depends on the input's kind. */
+/**
+ * Passes one input to the member. `input` is an `Input` value, which determines the meaning of `token` and
+ * `payload`.
+ */
 function giveInput(member: Member, input: number, token: number, payload: unknown): void {
   if (input === Input.message) member.onMessage(payload as Message);
   else if (input === Input.timer) member.onTimer(token);
@@ -864,14 +891,14 @@ export function memberConfigs(options: WorldOptions): MemberConfig[] {
     clusterId: imported[0]?.cluster ?? clusterId,
     initialMembers,
     ids: new NodeIdTable(bindings),
-    // A single imported directory becomes a one-member cluster. Several directories continue as the cluster
-    // that they were.
+    // With a single imported data directory, the member starts a new one-member cluster. With several, the
+    // members keep their original cluster.
     forceNewCluster: imported.length === 1,
     bugs,
   }));
 }
 
-// --- disk events for the durability invariants
+// --- Reporting disk writes and syncs to the durability invariants
 
 function isLog(path: string): boolean {
   return (

@@ -1,15 +1,16 @@
 /**
- * Quorum invariants, checked against what actually happened and not what members believe: which disks hold an
- * entry, which members voted, and which members are in the cluster.
+ * Quorum invariants. They are checked against what actually happened, not against what members believe: which
+ * disks hold an entry, which members voted, and which members are in the cluster.
  *
- * An entry is durable once a sync that started after its write has completed, unless that sync failed or
- * lied:
+ * An entry is durable once a sync that started after its write has completed. A sync does not count if it
+ * failed, or if it reported success without persisting the data:
  *
  *     n1 (leader)   append 7   sync starts   sync done               entry 7 is durable
  *     n2            append 7   sync starts   acknowledges entry 7    not durable yet
  *     n3            append 7
  *
- * A leader that counts n2 commits an entry that a single crash can lose (Raft thesis 10.2.1).
+ * A leader that counts n2 towards the quorum commits an entry that a single crash can lose (Raft thesis
+ * 10.2.1).
  */
 import { assertDefined } from '../../../core/base/assert.ts';
 import { compareNumbers, compareStrings } from '../../../core/base/bytes.ts';
@@ -74,17 +75,18 @@ interface LogState {
   snapshotIndex: number;
   appended: number;
   /**
-   * The last entry that was written to the disk. It trails `appended` while the WAL switches to a new
-   * segment.
+   * The index of the last entry that was written to the disk, whether or not it was synced. It trails
+   * `appended` while the WAL switches to a new segment.
    */
   written: number;
-  /** Whether the disk has received WAL bytes for entries that `onAppend` has not yet been told about. */
+  /** Whether the member has written WAL bytes for entries that have not been passed to `onAppend` yet. */
   hasUnreportedWrite: boolean;
   durable: number;
   /** The pending syncs in start order, each with the last entry that it covers. */
   readonly syncs: { readonly id: number; covers: number; lost: boolean; donePath: string | null }[];
   /**
-   * The files whose last sync failed or lied. No later entry is durable until they are synced successfully.
+   * The files whose last sync failed, or reported success without persisting the data. No further entry
+   * counts as durable until each of these files is synced successfully.
    */
   readonly lostPaths: Set<string>;
 }
@@ -95,8 +97,8 @@ const unknownMember = -1;
 export class DurableLogs {
   private readonly logs: readonly LogState[];
   /**
-   * Whether a member's disk is allowed to have lost acknowledged entries. Such a member counts as holding
-   * every entry.
+   * Whether an injected disk fault excuses this member for losing acknowledged entries. Such a member counts
+   * as holding every entry.
    */
   forgives: (member: number) => boolean = () => false;
 
@@ -117,7 +119,7 @@ export class DurableLogs {
     return this.logs[member] as LogState;
   }
 
-  // --- member events
+  // --- Tracking a member's appends, snapshots and restarts
 
   onAppend(member: number, index: number, term: number): void {
     const log = this.log(member);
@@ -131,7 +133,10 @@ export class DurableLogs {
     log.appended = index;
   }
 
-  /** Called after the appends of one step. The bytes that were just written belong to these entries. */
+  /**
+   * Called after `onAppend` has been called for each entry of one batch. If the member has already written
+   * WAL bytes for the batch, marks its entries as written.
+   */
   onAppended(member: number): void {
     const log = this.log(member);
     if (log.hasUnreportedWrite) log.written = log.appended;
@@ -139,8 +144,8 @@ export class DurableLogs {
   }
 
   /**
-   * Called when a durable snapshot replaces the log. The entries up to `lastIndex` arrived with it and were
-   * synced with its WAL record.
+   * Called when a durable snapshot at `index` replaces the log. Any entries after it, up to `lastIndex`,
+   * arrived together with the snapshot and were synced with the snapshot's WAL record.
    */
   onInstalled(member: number, index: number, lastIndex = index): void {
     const log = this.log(member);
@@ -167,14 +172,15 @@ export class DurableLogs {
     log.written = log.appended;
     log.hasUnreportedWrite = false;
     log.syncs.length = 0;
-    // Forget failed syncs that no longer matter. That includes a temporary segment that was never renamed,
-    // which holds no entry and is never synced again.
+    // Forget failed syncs that no longer matter: all of them if the whole log is known to be durable, and
+    // otherwise those of temporary segments. A temporary segment that was never renamed holds no entry and is
+    // never synced again.
     for (const path of log.lostPaths) if (isWhole || path.includes('.tmp')) log.lostPaths.delete(path);
     log.durable = isWhole ? log.appended : Math.min(log.durable, log.appended);
     for (const { index, term } of entries) log.terms[index] = term;
   }
 
-  // --- disk events on the WAL's files
+  // --- Tracking writes and syncs of the WAL's files
 
   onWrite(member: number): void {
     const log = this.log(member);
@@ -192,7 +198,7 @@ export class DurableLogs {
     for (const sync of this.log(member).syncs) if (sync.id === id) sync.lost = true;
   }
 
-  /** `failed` is whether the sync reported an error to the member. */
+  /** Called when a sync completes. `failed` is true if it reported an error to the member. */
   onSyncDone(member: number, id: number, path: string, failed: boolean): void {
     const log = this.log(member);
     const sync = log.syncs.find((each) => each.id === id);
@@ -211,7 +217,7 @@ export class DurableLogs {
     if (log.lostPaths.size === 0 && covers > log.durable) log.durable = covers;
   }
 
-  // --- queries
+  // --- Querying which disks durably hold an entry
 
   holds(member: number, index: number, term: number): boolean {
     const log = this.logs[member];
@@ -246,7 +252,10 @@ interface ReportedMembers {
   readonly ids: readonly number[];
 }
 
-/** How many terms of votes are kept. A candidate from an older term cannot still win. */
+/**
+ * Votes are kept for this many recent terms. A candidate from an older term is assumed to be unable to win
+ * any more.
+ */
 const termsKept = 64;
 
 export class ElectionInvariants {
@@ -283,8 +292,8 @@ export class ElectionInvariants {
   }
 
   /**
-   * Checks that a new leader had a quorum of votes. If the configuration changed in the same step, either
-   * `before` or `after` may apply.
+   * Checks that a new leader had a quorum of votes. `before` and `after` are the voters before and after the
+   * current step. A quorum of either is enough.
    */
   onLeader(member: number, term: number, before: Voters, after: Voters): void {
     this.checkCounts.electedByVoters++;
@@ -305,7 +314,10 @@ export class ElectionInvariants {
     this.report('electedByVoters', description, [member]);
   }
 
-  /** Checks one member's view of the cluster after the change at `index`. */
+  /**
+   * Checks a member's member list after it applied the membership change at `index`. It must match the lists
+   * of other members, and must not contain a removed member.
+   */
   onMembers(member: number, members: readonly KnownMember[], index: number): void {
     this.checkCounts.oneMembership++;
     const ids = members.map(({ id }) => id).sort(compareNumbers);
@@ -387,8 +399,8 @@ export class HealthInvariants {
   }
 
   /**
-   * Called when a current member stops on its own or cannot start. `faultsHit` counts the faults that have
-   * taken effect on its disk.
+   * Called when a member that still belongs to the cluster stops on its own or cannot start. That is a
+   * violation unless a fault has affected its disk. `faultsHit` counts such faults.
    */
   onStopped(member: number, reason: string, faultsHit: number): void {
     this.checkCounts.healthyDisk++;
@@ -403,7 +415,10 @@ export class HealthInvariants {
     );
   }
 
-  /** Checks a member's list of members, after a change at `index` or from a snapshot at `index`. */
+  /**
+   * Checks that a member's member list at log index `index` matches the first list recorded for that index.
+   * `isChange` is true if the list results from a membership change, and false if it comes from a snapshot.
+   */
   onMembers(member: number, index: number, members: readonly KnownMember[], isChange: boolean): void {
     const text = members
       .map(({ id, isLearner }) => `${this.nameOf(id)}${isLearner ? ' (learner)' : ''}`)

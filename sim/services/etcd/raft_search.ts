@@ -61,7 +61,10 @@ export interface ExploreResult {
   readonly duplicates: number;
   /** All paths of this length have been explored. */
   readonly depth: number;
-  /** The number of unexpanded states at that depth. 0 means that the search is complete within the bounds. */
+  /**
+   * The number of states at that depth that were not expanded. 0 means that every state within the bounds was
+   * explored.
+   */
   readonly frontier: number;
   readonly violation: ExploredViolation | null;
 }
@@ -72,7 +75,7 @@ interface ExploredViolation {
   readonly path: readonly string[];
 }
 
-/** How a world was reached, as a linked list of actions. */
+/** The sequence of actions that led to a global state, as a linked list from the last action backwards. */
 interface PathNode {
   readonly from: PathNode | null;
   readonly action: Action;
@@ -190,7 +193,7 @@ function put(places: Int32Array, high: number, low: number): boolean {
   return true;
 }
 
-// --- global states
+// --- Global states and the transitions between them
 
 /**
  * The maximum count of each kind of action on one path. Deliveries and syncs are limited only by the depth.
@@ -237,7 +240,7 @@ interface InFlightMessage extends Part {
  * it.
  */
 interface Past extends Part {
-  /** The leader of each term, or 0. */
+  /** Indexed by term: the member that was leader in that term, or 0 if none was. */
   readonly leaders: readonly number[];
   /** Every entry after `firstIndex` that any member has known to be committed. */
   readonly committed: readonly Committed[];
@@ -274,8 +277,8 @@ interface Step {
 }
 
 /**
- * The state space of one search, with its interned parts. A transition that violates an invariant returns the
- * violation's message instead of a world.
+ * The state space that the model checker explores. It interns the components of global states (`World`). A
+ * transition that violates an invariant returns the violation's message instead of a new state.
  */
 export class Worlds {
   readonly first: World;
@@ -298,14 +301,14 @@ export class Worlds {
     };
   }
 
-  /** Returns all actions that are enabled in a world. Identical messages count once. */
+  /** Returns all actions that are enabled in a global state. Identical in-flight messages count once. */
   actionsIn({ members, network, past: { spent } }: World): Action[] {
     const { bounds } = this;
     const actions: Action[] = [];
-    network.forEach((letter, i) => {
-      if (network.indexOf(letter) !== i) return;
-      actions.push(letter.arrival);
-      if (spent.duplicates < bounds.duplicates) actions.push(letter.duplicate);
+    network.forEach((envelope, i) => {
+      if (network.indexOf(envelope) !== i) return;
+      actions.push(envelope.arrival);
+      if (spent.duplicates < bounds.duplicates) actions.push(envelope.duplicate);
     });
     members.forEach(({ node }, i) => {
       const { sync, timeout, proposals, crash } = this.own[i] as OwnActions;
@@ -343,7 +346,7 @@ export class Worlds {
     const node = cloneState(before.node);
     let step: Step | string;
     try {
-      const sent = action.act(node).map((message) => this.letter(message));
+      const sent = action.act(node).map((message) => this.envelope(message));
       const member = this.member(node);
       step = { action, before, member, sent, changesLog: member.log.join() !== before.log.join() };
     } catch (error) {
@@ -367,7 +370,10 @@ export class Worlds {
     return next;
   }
 
-  /** Returns the smallest digest among all renumberings of the world. */
+  /**
+   * Returns a global state's digest. It is the smallest digest among all renumberings of the members, so that
+   * symmetric states have the same digest.
+   */
   digestOf({ members, network, past }: World): HalfDigests {
     let leastHigh = 0;
     let leastLow = 0;
@@ -389,7 +395,7 @@ export class Worlds {
     return [leastHigh, leastLow];
   }
 
-  // --- interned parts
+  // --- Interning member states, messages and history summaries
 
   private member(node: ExploredNode): Member {
     return intern(this.members, node.wholeText(), () => ({
@@ -400,7 +406,7 @@ export class Worlds {
     }));
   }
 
-  private letter(message: Message): InFlightMessage {
+  private envelope(message: Message): InFlightMessage {
     return intern(this.messages, wholeText(message), () => {
       const { type, from, to, term } = message;
       const text = `${messageTypeName(type)} of term ${term} from n${from} arrives at n${to}`;
@@ -448,7 +454,7 @@ function intern<Kind extends Part>(parts: Map<string, Kind>, text: string, make:
   return part;
 }
 
-/** The actions of a member that need no message. */
+/** The actions that can happen at a member without a message arriving. */
 interface OwnActions {
   readonly sync: Action;
   readonly timeout: Action;

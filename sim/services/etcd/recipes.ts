@@ -22,37 +22,37 @@ function watchInstances<Class extends new (...args: never[]) => object>(recipe: 
   });
 }
 
-/** Blocks clients until it is released. */
+/** A gate that blocks waiting clients until it is released. */
 export const Barrier = watchInstances(barrier.Barrier);
 export type Barrier = barrier.Barrier;
 /** Lets a group of clients enter together and leave together. */
 export const DoubleBarrier = watchInstances(barrier.DoubleBarrier);
 export type DoubleBarrier = barrier.DoubleBarrier;
-/** Elects one leader among sessions. */
+/** Elects one leader among clients, each of which is represented by a `Session`. */
 export const Election = watchInstances(election.Election);
 export type Election = election.Election;
-/** Follows an election's leader. */
+/** Watches who leads an election. */
 export const LeaderObserver = watchInstances(election.LeaderObserver);
 export type LeaderObserver = election.LeaderObserver;
-/** Keeps a local copy of a prefix up to date. */
+/** Keeps a local copy of all keys with a prefix up to date. */
 export const Follower = watchInstances(follow.Follower);
 export type Follower = follow.Follower;
-/** Follows the versions of a configuration. */
+/** Watches for new versions of a configuration that `publish` writes. */
 export const ConfigFollower = watchInstances(follow.ConfigFollower);
 export type ConfigFollower = follow.ConfigFollower;
-/** Follows the registered instances of a service. */
+/** Keeps an up-to-date list of the instances of a service that were added with `register`. */
 export const ServiceView = watchInstances(follow.ServiceView);
 export type ServiceView = follow.ServiceView;
 /** Follows one host's metadata. */
 export const SelfMetadata = watchInstances(follow.SelfMetadata);
 export type SelfMetadata = follow.SelfMetadata;
-/** A lock that is held by a session. */
+/** A distributed lock. It is held through a `Session`, and is released when the session's lease ends. */
 export const Mutex = watchInstances(lock.Mutex);
 export type Mutex = lock.Mutex;
 /** A value that rejects writes with an outdated fencing token. */
 export const FencedRegister = watchInstances(lock.FencedRegister);
 export type FencedRegister = lock.FencedRegister;
-/** Copies a prefix and its changes. */
+/** Copies all keys with a prefix, and then their later changes. */
 export const Mirror = watchInstances(mirror.Mirror);
 export type Mirror = mirror.Mirror;
 /** A first-in, first-out queue. */
@@ -61,7 +61,7 @@ export type Queue = queue.Queue;
 /** A queue that is ordered by priority. */
 export const PriorityQueue = watchInstances(queue.PriorityQueue);
 export type PriorityQueue = queue.PriorityQueue;
-/** A lease that is being renewed. `openSession` creates one. */
+/** A lease that the client keeps renewing. `openSession` creates one. */
 export const Session = watchInstances(session.Session);
 export type Session = session.Session;
 

@@ -1,7 +1,8 @@
 /**
  * The recovery phase at the end of every run:
  *
- * 1. Faults are healed for a random quorum only, which must make progress without the other members.
+ * 1. If possible, faults are healed for a random quorum only, which must make progress without the other
+ *    members.
  * 2. All faults are healed. A client must complete a write and read every key.
  * 3. All members must converge to the same state.
  */
@@ -29,7 +30,7 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 export interface RecoveryResult {
   /** False if an invariant was violated earlier. Progress and convergence are then not checked. */
   readonly checked: boolean;
-  /** Null if a write and a read of every key succeeded in time. Otherwise the reason. */
+  /** Why the cluster made no progress after healing, or null if the final requests succeeded in time. */
   readonly stalled: StructuredMessage | null;
   /** If the cluster made no progress or diverged: what each member was waiting for, one line each. */
   readonly waiting: readonly StructuredMessage[];
@@ -52,7 +53,7 @@ const stopTimeoutMs = 5000;
 export class Recovery {
   /** Null until the final reads are done. */
   result: RecoveryResult | null = null;
-  /** Whether the workload sent a request. The final reads do not count. */
+  /** Whether the workload sent any request. The reads of the recovery phase do not count. */
   hasRequested = false;
   private readonly cluster: Cluster;
   private quorumStall: ProgressResult | null = null;
@@ -135,7 +136,8 @@ interface ProgressResult {
 
 /**
  * Heals a random quorum and partitions it from the other members. The quorum must then complete a write, or a
- * read if the workload is still running. Returns null if it does, or if the check does not apply.
+ * read if the workload is still running. Returns the reason if it fails to. Returns null if it succeeds, or
+ * if the check does not apply (see `drawQuorum`).
  */
 function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResult | null {
   const quorum = drawQuorum(cluster);
@@ -186,8 +188,8 @@ function probeWithReads(
 }
 
 /**
- * Heals all links and clients, and the machines in `only`. It undoes only active faults, so a fault-free run
- * gets no extra events.
+ * Heals all links and clients, and the machines in `only` (default: all). It undoes only active faults, so a
+ * fault-free run gets no extra events.
  */
 function heal(
   cluster: Cluster,
@@ -211,7 +213,8 @@ function heal(
     if (cluster.isUp(member) || faultContext.copies.isWiped(member)) continue;
     // Do not start a machine that was removed or never added.
     if (!cluster.members.includes(member)) continue;
-    // After a failed sync, the page cache may hold data that the disk does not.
+    // After a failed sync, the page cache may hold data that the disk does not. Cut the power first, so that
+    // the member starts from what is really on the disk.
     if (disk.hidesLoss) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'restart', member });
   }
@@ -242,7 +245,7 @@ function probeWithClient(cluster: Cluster, keys: readonly string[], when: Struct
   const [client] = cluster.clients;
   if (client === undefined) return { stalled: msg('progress/no-client', 'there is no client'), waiting: [] };
   const { scheduler } = cluster.world;
-  // Some knobs make the client timeout shorter than a write takes on slow links.
+  // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.violations.length > 0 ? brokenTimeoutMs : livenessTimeoutMs;
@@ -311,7 +314,10 @@ export function drawQuorum(cluster: Cluster): readonly number[] | null {
   return drawn.sort((a, b) => a - b);
 }
 
-/** Whether all members are running and no link is partitioned. */
+/**
+ * Whether all members are running, none is paused or has a stalled disk, and no link is partitioned or
+ * holding messages.
+ */
 function isHealthy({ world, processes, members }: Cluster): boolean {
   if (world.network.disturbed().length > 0) return false;
   return processes.every(
@@ -371,8 +377,8 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
 }
 
 /**
- * Waits for the convergence timeout, and repeats that as long as watchers make progress. With some knobs they
- * catch up by only one revision per second.
+ * Calls `wait` with a deadline one convergence timeout away, and repeats that as long as lagging watchers
+ * keep making progress. With some knob values, watchers catch up by only one revision per second.
  */
 function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
   if (cluster.faultContext.copies.safetyLostNs >= 0)
@@ -393,8 +399,8 @@ function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void)
 const watchPollMs = 100;
 
 /**
- * Returns null if every open watch receives the last change in its range in time (etcd: Watch API, reliable).
- * Otherwise names one that does not.
+ * Waits for every open watch to receive the last change in its range (etcd: Watch API, reliable). Returns
+ * null if all do so in time. Otherwise returns a message that names a watch that did not.
  */
 function silentWatch(cluster: Cluster): StructuredMessage | null {
   const { scheduler } = cluster.world;

@@ -1,7 +1,7 @@
 /**
- * Checks the responses that history checkers cannot. A member that rejects every request returns nothing
- * false, and no other response contradicts a member's status. So each response is compared with the member's
- * actual state as it is sent:
+ * Checks responses that the history checkers cannot verify. For example, a member that rejects every request
+ * never returns wrong data, and a member's status cannot be compared with any other response. So each
+ * response is compared with the member's actual state at the moment it is sent:
  *
  *     n2 is a voter, but returns "rpc not supported for learner"    violation: the rejection is unjustified
  *     n2 is a learner, but accepts a put                            violation: it must reject the request
@@ -9,8 +9,8 @@
  *
  * Errors that are not in `reasons` are not checked.
  *
- * Likewise, any history is valid for a client that gives up at once or reports every outcome as unknown.
- * `Attempts` checks a client against what it sent and received.
+ * Clients have a similar gap: the history is always valid if a client gives up at once or reports every
+ * outcome as unknown. So `Attempts` checks a client's behaviour against what it sent and received.
  */
 import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../../../core/api/errors.ts';
 import type { RequestOp } from '../../../core/api/kv.ts';
@@ -73,19 +73,23 @@ export interface ResponseContext {
   readonly member: Member;
   readonly state: MemberState;
   readonly config: MemberConfig;
-  /** The time since the request arrived, or Infinity if the member's clock is wrong. */
+  /** The time since the request arrived, or Infinity if the member's clock is inaccurate. */
   readonly waitedNs: number;
   readonly isRemoved: boolean;
-  /** When the member last heard from each peer. Null if the member's clock is wrong. */
+  /** When the member last heard from each peer. Null if the member's clock is inaccurate. */
   readonly peerActivity: PeerActivity | null;
-  /** How long the cluster has been free of faults. */
+  /**
+   * How long the cluster has been free of faults. Zero or negative if it is not currently known to be
+   * fault-free.
+   */
   readonly stableForNs: number;
 }
 
 /**
  * Tracks when a member last received anything from each peer, to check the member's own view of which peers
- * are active. The member must count a Raft message as activity. It may or may not count a peer call or its
- * response.
+ * are active. A peer that recently sent a Raft message is certainly active (`isActive`). A peer that sent
+ * nothing at all is certainly inactive (`isSilent`). If a peer sent only other calls or responses, the member
+ * may decide either way.
  */
 export class PeerActivity {
   private readonly clock: Pick<Clock, 'nowNs'>;
@@ -160,8 +164,8 @@ const reasons = new Map<ErrorResponse, Reason>([
   [errors.timeoutConnectionLost, (at, request) => isLate(at, request) && !allVotersActive(at, at.waitedNs)],
   [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
   [errors.memberNotEnoughStarted, (at, request) => mayBeForwarded(at, request) || costsQuorum(at, request)],
-  // "Unhealthy cluster" is justified only shortly after a fault, because members probe each link within about
-  // a second after the fault ends.
+  // "Unhealthy cluster" is justified only during or shortly after a fault, because members probe each link
+  // within about a second after the fault ends.
   [
     errors.unhealthy,
     (at) =>
@@ -182,8 +186,9 @@ const reasons = new Map<ErrorResponse, Reason>([
 ]);
 
 /**
- * Returns the error with which the member must reject this request now, or null if it may accept it. Another
- * justified error is also allowed. `isSigned` is whether the request has a client's token.
+ * Returns the error with which the member must reject this request now, or null if it may accept it. The
+ * member may also reject the request with a different error, if that error is justified. `isSigned` is true
+ * if the request carries a client's auth token.
  */
 export function requiredRejection(
   at: ResponseContext,
@@ -193,8 +198,8 @@ export function requiredRejection(
   const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
   const { alarms, auth } = at.state;
   // The rejections below must be immediate only without auth. A request with a token may first wait for the
-  // log entry that issued the token, even if auth appears to be off. If an alarm is already raised, it is
-  // checked only when the request's entry is applied.
+  // log entry that issued the token, even if auth appears to be off. Also, if the NOSPACE alarm is already
+  // raised, the member rejects the request only when it applies the request's entry.
   const isAtOnce = !auth.enabled && !isSigned;
   if (isAtOnce && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
   if (isAtOnce && at.config.strictReconfiguration && costsQuorum(at, request))
@@ -207,9 +212,9 @@ export function requiredRejection(
 const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
 
 /**
- * Returns the error with which an active alarm forces the member to reject this request, or null. A write
- * gets its response when it is applied, so the current alarms are the ones that count. As in etcd 3.4, puts
- * in nested txns are not inspected.
+ * Returns the error with which an active alarm forces the member to reject this request, or null. A member
+ * responds to a write when it applies it, so the alarms at the time of the response apply. As in etcd 3.4,
+ * puts in nested txns are not inspected.
  */
 function rejectionByAlarm(
   { state: { alarms } }: ResponseContext,
@@ -243,8 +248,8 @@ function allVotersActive({ member, config, peerActivity }: ResponseContext, forN
 }
 
 /**
- * Estimates a request's growth of the database as etcd does (quota.go, Cost). It does not reuse core's
- * estimate, so that a bug there is caught.
+ * Estimates how many bytes a request adds to the database, as etcd does (quota.go, Cost). It does not reuse
+ * core's estimate, so that a bug there is caught.
  */
 function growthBytes(request: ClientRequest): number {
   if (request.kind === 'put') return 256 + request.put.key.length + (request.put.value?.length ?? 0);
@@ -255,8 +260,8 @@ function growthBytes(request: ClientRequest): number {
 }
 
 /**
- * Whether, after this change, the voters that have ever started would not form a quorum. A one-member cluster
- * may always grow.
+ * Whether this membership change would leave too few started voters for a quorum. A voter counts as started
+ * once it has published its name. A one-member cluster may always grow.
  */
 function costsQuorum({ member, state }: ResponseContext, request: ClientRequest): boolean {
   if (request.kind !== 'member_add' && request.kind !== 'member_remove' && request.kind !== 'member_promote')
@@ -275,8 +280,11 @@ function costsQuorum({ member, state }: ResponseContext, request: ClientRequest)
 }
 
 /**
- * Whether the request adds a member while a voter is silent, or removes an active voter and leaves too few
- * active ones for a quorum.
+ * Whether the member must reject a membership change because too few voters are reachable. That is so in two
+ * cases:
+ *
+ * - The request adds a member while some voter is silent.
+ * - The request removes an active voter, and the remaining active voters would not be a quorum.
  */
 function lacksPeers({ state, config, peerActivity }: ResponseContext, request: ClientRequest): boolean {
   if (peerActivity === null || (request.kind !== 'member_add' && request.kind !== 'member_remove'))
@@ -309,8 +317,8 @@ function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember |
 }
 
 /**
- * Whether some path through these operations puts a key that it also puts or deletes elsewhere. It compares
- * all pairs, independently of core's algorithm.
+ * Whether one execution of these txn operations can put a key twice, or both put and delete it. It compares
+ * all pairs of operations instead of reusing core's algorithm, so that a bug there is caught.
  */
 function writesTwice(operations: readonly RequestOp[]): boolean {
   const writesOf = (op: RequestOp): RequestOp[] =>
@@ -330,7 +338,10 @@ function writesTwice(operations: readonly RequestOp[]): boolean {
   });
 }
 
-/** Below these sizes the v2 store always has room, whatever other writes are pending. */
+/**
+ * A v2 write must not be rejected for its size or for lack of space if both the request and the v2 store are
+ * below these sizes.
+ */
 const smallV2RequestBytes = 1000;
 const smallV2TreeBytes = v2TreeBytesMax / 16;
 
@@ -453,7 +464,7 @@ export class ResponseInvariants {
         listText(memberOf(state, ID)?.peerUrls ?? []),
       );
     } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
-      // At least one and a half election timeouts (etcd: minTTL).
+      // The granted TTL must be at least one and a half election timeouts (etcd: minTTL).
       const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
       const expected = Math.max(request.lease_grant.TTL, leastSeconds);
       this.compareReported(
@@ -466,8 +477,8 @@ export class ResponseInvariants {
   }
 
   /**
-   * Checks a promotion that another member forwarded. `response` is the immediate response, or null if the
-   * member accepted the request.
+   * Checks how the member handled a learner promotion that another member forwarded to it. `response` is its
+   * immediate response, or null if it accepted the request for processing.
    */
   onPromotion(at: ResponseContext, ID: bigint, response: PeerResponse | null): void {
     const request = { kind: 'member_promote', member_promote: { ID } } as const;
@@ -513,7 +524,8 @@ export class ResponseInvariants {
     { state: { watches, store, auth }, config }: ResponseContext,
     hasResponded: boolean,
   ): void {
-    // With auth enabled, the request may be waiting for its token.
+    // Skip the check if the member responded. Also skip it if auth is enabled, because the request may be
+    // waiting for the log entry that issued its token.
     if (hasResponded || auth.enabled) return;
     const lags = [...watches.watchers()].some(
       ({ state, startRevision }) => state !== 'synced' || startRevision > store.currentRevision,
@@ -583,7 +595,7 @@ function knownMembers({ membership, ids }: MemberState): string[] {
     );
 }
 
-// --- client retries
+// --- Checking how a client retries its calls
 
 /** The read-only request kinds, listed here independently of the client's own list. */
 const readKinds = /^(?:range|status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
@@ -593,7 +605,10 @@ function onlyReads(request: ClientRequest): boolean {
   return [...request.txn.success, ...request.txn.failure].every(({ kind }) => kind === 'range');
 }
 
-/** Tracks the attempts of one call on the network. Its methods return the client's misbehaviour, or null. */
+/**
+ * Tracks the attempts (the first send and any retries) of one client call. `onSent`, `onRenewed` and
+ * `onGivenUp` return a description of the client's misbehaviour, or null if it behaved correctly.
+ */
 export class Attempts {
   /** The attempt that is waiting for a response. */
   inFlight: RequestId | null = null;
@@ -660,8 +675,9 @@ export class Attempts {
   }
 
   /**
-   * Checks a call that ended without success. `signedInNs` is when the client last refreshed its token, which
-   * delays calls.
+   * Checks a call that ended without success: its status must be `unknown` exactly if it may have taken
+   * effect, and the client must not have given up early. `signedInNs` is when the client last refreshed its
+   * auth token. A refresh delays calls, and so excuses a missing retry.
    */
   onGivenUp(status: Outcome['status'], nowNs: number, signedInNs: number): CallProblem | null {
     const isOpen = (this.isOpen || this.inFlight !== null) && !onlyReads(this.request);
@@ -703,8 +719,9 @@ interface TokenHost {
 }
 
 /**
- * A process's auth tokens, plus an independent record of those that must still be valid: issued here, used
- * within their TTL, and not invalidated.
+ * The auth tokens of a member's process, plus an independent record for checking them. According to that
+ * record, a token is valid if this process issued it, it was last used within its TTL, and it was not
+ * invalidated.
  */
 export class TrackedTokens extends SimpleTokens {
   private readonly lastsNs: number;
@@ -738,8 +755,8 @@ export class TrackedTokens extends SimpleTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     const info = super.info(token, revision, nowNs);
     const record = this.issued.get(token);
-    // A token ends with the index of its entry. A member that has not applied that entry cannot know yet
-    // whether the token is valid.
+    // Decide whether the token should be invalid. A token ends with the index of the log entry that issued
+    // it. An unknown token counts as invalid only once the member has applied that entry.
     const isOver =
       record === undefined
         ? this.host.hasApplied(Number(/^[^.]+\.(\d{1,15})$/.exec(token)?.[1] ?? 0))

@@ -56,7 +56,7 @@ export interface RunFacts {
   readonly queueFullDrops: number;
   /** Frames that were rejected as corrupt. */
   readonly corruptFrames: number;
-  /** Messages lost in the connection resets that follow corrupt frames. */
+  /** Messages lost because their connection was reset after a corrupt frame. */
   readonly resetDrops: number;
   /** Processes that exited after SIGTERM. */
   readonly gracefulStops: number;
@@ -118,19 +118,19 @@ export interface WorkloadClient {
    * between.
    */
   v2Watch(member: number, request: V2WatchRequest): V2WatchStart;
-  /** Records plain data for the scenario's own checks. */
+  /** Records plain data under a topic, for the scenario's own checks to read later. */
   note(topic: string, data: unknown): void;
   /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   sleep(ms: number): Script;
-  /** Reads a key. The value is null if the key does not exist. */
+  /** Reads a key. The result's `value` is null if the key does not exist. */
   get(key: string): Script<CallResult<string | null>>;
   /** Writes a string value to a key. */
   put(key: string, value: string): Script<CallResult<null>>;
-  /** Deletes a key. The value is whether the key existed. */
+  /** Deletes a key. The result's `value` is true if the key existed. */
   delete(key: string): Script<CallResult<boolean>>;
   /**
-   * Writes `value` in one txn if the key's value is `expected` (null: if the key does not exist). The
-   * result's value is whether it wrote.
+   * Atomically writes `value` if the key's current value is `expected`. A null `expected` means that the key
+   * must not exist. The result's `value` is true if the write happened.
    */
   compareAndSwap(key: string, expected: string | null, value: string): Script<CallResult<boolean>>;
 }

@@ -41,13 +41,13 @@ export interface EtcdOptions extends MemberSettings {
   /** Machines that the nemesis can add to the cluster, numbered after the members (default 0). */
   readonly spares?: number;
   /**
-   * Whether a spare machine receives the Raft messages addressed to its corresponding member while that
-   * member is down (default false).
+   * Whether the k-th spare machine, if it is running, receives the Raft messages addressed to member k while
+   * that member is down (default false).
    */
   readonly sparesTakeOver?: boolean;
   /**
-   * Whether to inject triggered faults in addition to the nemesis: faults right after a member does something
-   * risky (default false).
+   * Whether to also inject faults right after a member does something risky, such as voting or saving a
+   * snapshot (default false). These faults come in addition to the nemesis's own.
    */
   readonly triggeredFaults?: boolean;
   /**
@@ -61,7 +61,10 @@ export interface EtcdOptions extends MemberSettings {
 export interface EtcdState {
   /** Counts of what has happened, for coverage goals. */
   readonly facts: RunFacts;
-  /** The running leader with the highest term, or 0. */
+  /**
+   * The number of the leader with the highest term among the members that are running and not paused, or 0 if
+   * there is none.
+   */
   readonly leader: number;
   /**
    * Returns the keys with this prefix and their values, read from the running member with the highest applied
@@ -81,7 +84,7 @@ export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerb
 /** An etcd cluster in one run. */
 export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
 
-/** A scenario with only etcd, such as those of the catalogue. */
+/** A scenario whose only service is etcd, like the built-in scenarios. */
 export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
 
 /** The nemesis of a scenario that has etcd. */
@@ -178,7 +181,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
   };
 }
 
-/** Whether `etcd` created this service. */
+/** Whether this service was created by `etcd()`. */
 export function isEtcdService(service: Pick<Service, 'kind'>): service is EtcdService {
   return service.kind === 'etcd';
 }

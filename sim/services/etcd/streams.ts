@@ -1,6 +1,6 @@
 /**
- * The ordered connections: clients' watch streams, and calls between members outside raft. When a link stops
- * delivering, both ends notice after a timeout.
+ * Simulates the connections that deliver in order: clients' watch streams, and calls between members other
+ * than Raft messages. When a link stops delivering, the connection fails after a timeout.
  */
 import type { WatchRequest, WatchResponse } from '../../../core/api/watch.ts';
 import type { ByteString } from '../../../core/base/bytes.ts';
@@ -84,8 +84,8 @@ export class WatchTransport {
   }
 
   /**
-   * Returns when a frame arrives, or -1 if the connection breaks. A frame that is lost or finds the queue
-   * full is retransmitted after a delay.
+   * Returns when a frame arrives, or -1 if the connection breaks. A frame that is lost, or is dropped by a
+   * full link queue, is retransmitted until the stream timeout.
    */
   private carry(from: number, to: number, frame: StreamFrame): number {
     const { network, scheduler } = this.world;
@@ -144,7 +144,7 @@ export class WatchTransport {
 export interface PeerCallEnvelope {
   readonly from: number;
   readonly token: number;
-  /** The caller's incarnation. */
+  /** Identifies the caller's process, so that the response is dropped if the caller has restarted since. */
   readonly incarnation: number;
   readonly call: PeerCall;
 }
@@ -227,7 +227,7 @@ export interface PeerResponseEnvelope {
   readonly from: number;
   readonly token: number;
   readonly response: PeerResponse | null;
-  /** The trace event of the response's send, or -1. */
+  /** The trace event that records the sending of the response, or -1 on a timeout. */
   readonly sendEvent: number;
 }
 

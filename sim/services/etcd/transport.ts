@@ -34,7 +34,10 @@ import { Ev, type World } from './world.ts';
 
 const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDuplicate } = Kind;
 
-/** A message in flight: the object itself, or its bytes in wire mode. It is never mutated after the send. */
+/**
+ * A Raft message in flight: the object itself, or its encoded bytes if the run encodes messages (wire mode).
+ * It is never mutated after the send.
+ */
 type InFlight = Message | Uint8Array;
 
 /** A client's request in flight. `operation` is its id in the history. */
@@ -62,7 +65,10 @@ export interface ResponseEnvelope {
 export interface SnapshotEnvelope {
   readonly message: InFlight;
   readonly database: Uint8Array;
-  /** The sender's incarnation. */
+  /**
+   * Identifies the sender's process, so that the delivery report is dropped if the sender has restarted
+   * since.
+   */
   readonly incarnation: number;
 }
 
@@ -80,7 +86,10 @@ interface InFlightItem {
  * healed.
  */
 interface HeldItem extends InFlightItem {
-  /** The message's traffic class. */
+  /**
+   * The Raft message type, or `otherTraffic` for a client's request or response. Link faults can be limited
+   * to certain classes.
+   */
   readonly trafficClass: number;
 }
 
@@ -105,8 +114,8 @@ export class Transport {
   }
 
   /**
-   * Sends a raft message. Raft tolerates duplicates, so links may duplicate it. The exception is a forwarded
-   * proposal, which etcd would apply twice. Real peers use TCP, so that cannot happen.
+   * Sends a Raft message. Raft tolerates duplicates, so a faulty link may duplicate it. A forwarded proposal
+   * (MsgProp) is never duplicated: etcd would apply it twice, and relies on TCP to prevent that.
    */
   sendMessage(from: number, cause: number, message: Message): void {
     const { world } = this;
@@ -330,8 +339,9 @@ export class Transport {
   }
 
   /**
-   * Replays a link's recent messages to any member. A truncated message is passed to the decoder and then
-   * dropped, because it is shorter than its frame declares.
+   * Replays the last messages that `from` sent to `to`, delivering them to the member `reaches`. If `percent`
+   * is below 100, each message is truncated. It is then run through the decoder, which must not crash, and
+   * dropped as corrupt.
    */
   forge(from: number, to: number, type: number, { last, reaches, percent }: Forgery): void {
     const { scheduler } = this.world;
@@ -388,7 +398,10 @@ function tryDecode(bytes: Uint8Array): void {
   }
 }
 
-/** A frame with a flipped bit. `bytes` is set only in wire mode. `checksum` is the sender's. */
+/**
+ * A frame with a flipped bit. `bytes` holds the damaged bytes, and `checksum` is that of the original bytes.
+ * `bytes` is null unless the payload was encoded to bytes (wire mode).
+ */
 export interface DamagedFrame {
   readonly kind: number;
   readonly payload: unknown;
@@ -430,7 +443,8 @@ class Corruption {
       return;
     }
     this.transport.lose([damaged], 'corrupt');
-    // A snapshot has its own connection, so nothing else is lost.
+    // Reset the connection that carried the frame. A snapshot has a connection to itself, so nothing else is
+    // lost with it.
     if (kind === Ev.request) this.resetCalls(from, to);
     else if (kind === Ev.response) this.resetCalls(to, from);
     else if (kind !== Ev.snapshot) this.resetMessages(from, to);

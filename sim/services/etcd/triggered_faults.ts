@@ -41,8 +41,9 @@ interface TriggeredFault {
   /** The smallest cluster that the fault applies to. */
   readonly membersMin?: number;
   /**
-   * The label of a separate random stream for arming this fault, so that adding it changes only the runs in
-   * which it fires. Give every new entry one, and never rename one.
+   * The label of a separate random stream that decides whether this fault is armed. With a separate stream,
+   * adding an entry changes only the runs in which its fault fires. Give every new entry a label, and never
+   * rename a label.
    */
   readonly stream?: string;
 }
@@ -208,7 +209,10 @@ function* restartSoon(nemesis: EtcdNemesis, member: number): Script {
   if (nemesis.members.includes(member)) nemesis.restart(member);
 }
 
-/** Crashes the member. With probability 1/2, repeats that during or soon after its recovery. */
+/**
+ * Crashes and restarts the member. With probability 1/2, does so again during or soon after its recovery, and
+ * so on.
+ */
 function* powerLosses(nemesis: EtcdNemesis, member: number): Script {
   do {
     if (!nemesis.isUp(member)) return;
@@ -229,7 +233,7 @@ function* stallBeforeConfChange(nemesis: EtcdNemesis, member: number): Script {
   yield* nemesis.until(() => nemesis.commitIndex(follower) > before, 500);
   yield* nemesis.sleepBetween(50, 200);
   isolate(nemesis, follower);
-  // Longer than any election timeout.
+  // Wait longer than any election timeout.
   yield* nemesis.sleepBetween(2100, 3000);
   reconnect(nemesis, follower);
   nemesis.releaseDisk(follower);
@@ -266,7 +270,8 @@ function* lagThenCrashAll(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Pauses the leader until another is elected. After it resumes, clients reach it before the other members do.
+ * Pauses and isolates the leader until another member is elected. The old leader then resumes while still
+ * isolated, so that clients reach it before it learns that it was deposed.
  */
 function* pauseLeader(nemesis: EtcdNemesis, member: number): Script {
   if (!nemesis.isUp(member) || nemesis.isPaused(member)) return;
@@ -295,8 +300,8 @@ function* replayOldMessages(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Isolates a leader and gives it a log tail longer than the new leader's, so that comparing indexes alone
- * cannot detect the conflict.
+ * Isolates a leader and floods it with proposals, so that its unreplicated log tail is longer than the next
+ * leader's log. Comparing log indexes alone then cannot detect the conflict.
  */
 function* longTail(nemesis: EtcdNemesis, member: number): Script {
   if (nemesis.leader() !== member) return;
@@ -314,12 +319,12 @@ function* longTail(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Continues `longTail`: gives the next leader new entries and crashes it, so that the old leader campaigns
- * with its unreplicated log tail.
+ * Continues `longTail`, in which the old leader `member` was isolated with an unreplicated log tail. It gives
+ * the next leader new entries and crashes it, so that the old leader campaigns again.
  *
  * If `isAlone` is true, the second leader's entries are not replicated either. The old leader can then win,
- * and later finds a log with entries of a newer term (Raft paper, figures 7 and 8). Otherwise the old leader
- * must lose, although its log is longer.
+ * and later meets a log with entries of a newer term (Raft paper, figures 7 and 8). If `isAlone` is false,
+ * the old leader must lose the election, although its log is longer.
  */
 function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Script {
   const others = nemesis.peers(member);
@@ -327,7 +332,8 @@ function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Scri
   const next = yield* nemesis.untilLeader(4000, member);
   if (next !== 0) {
     nemesis.flood(next, 20);
-    // The old leader learns the new term from a heartbeat, but keeps its tail.
+    // Let the old leader learn the new term from a heartbeat, but block appends so that it keeps its
+    // unreplicated entries.
     reconnect(nemesis, member);
     nemesis.partitionOneWay(others, [member], ['MsgApp']);
     yield* nemesis.sleepBetween(110, 200);
@@ -400,7 +406,7 @@ function* forceSnapshot(nemesis: EtcdNemesis, member: number, ...also: readonly 
  */
 function* slowBackend(nemesis: EtcdNemesis, member: number): Script {
   const { syncMinNs, syncMeanNs } = nemesis.disk(member).latency;
-  // Leave the disk alone if the scenario's nemesis has slowed it.
+  // Skip this fault if the scenario's nemesis has already changed the disk's latency.
   if (syncMinNs !== defaultDiskLatency.syncMinNs || syncMeanNs !== defaultDiskLatency.syncMeanNs) return;
   nemesis.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
   const leader = nemesis.leader();
@@ -413,7 +419,10 @@ function* slowBackend(nemesis: EtcdNemesis, member: number): Script {
   yield* powerLosses(nemesis, member);
 }
 
-/** Stalls the member's disk in the middle of its work, and releases it after a new term has begun. */
+/**
+ * Stalls the member's disk, transfers leadership between two other members to start a new term, and releases
+ * the disk shortly after.
+ */
 function* newTerm(nemesis: EtcdNemesis, member: number): Script {
   const leader = nemesis.leader();
   const [transferee] = nemesis.some(1, nemesis.peers(member, leader));
@@ -423,7 +432,7 @@ function* newTerm(nemesis: EtcdNemesis, member: number): Script {
   nemesis.releaseDisk(member);
 }
 
-/** Sends the member SIGTERM in the middle of its work. */
+/** Sends the member SIGTERM in the middle of its work, and restarts it once it has stopped. */
 function* cleanStop(nemesis: EtcdNemesis, member: number): Script {
   if (!nemesis.stop(member)) return;
   yield* nemesis.untilDown(member, 10_000);
@@ -444,8 +453,8 @@ function* dropResponses(nemesis: EtcdNemesis, member: number): Script {
 }
 
 /**
- * Partitions a follower from its leader while no client writes. Its log stays up to date, so only leader
- * stickiness prevents its election.
+ * Partitions a follower from its leader while no client can write. The follower's log stays up to date, so it
+ * loses its election only because the other members refuse to vote while they hear from a leader.
  */
 function* partitionIdleFollower(nemesis: EtcdNemesis, member: number): Script {
   const [clients, { members }, [follower]] = [
@@ -457,7 +466,7 @@ function* partitionIdleFollower(nemesis: EtcdNemesis, member: number): Script {
   nemesis.partitionOneWay(clients, members);
   yield* nemesis.sleep(50);
   nemesis.partitionOneWay([member], [follower]);
-  // Longer than any election timeout.
+  // Wait longer than any election timeout.
   yield* nemesis.sleep(2100);
   nemesis.release([member], [follower]);
   nemesis.release(clients, members);

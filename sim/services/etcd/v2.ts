@@ -1,7 +1,7 @@
 /**
  * Lets workloads use etcd's v2 API. Calls run directly on a member's machine, with no network in between.
- * Operations and watches are recorded as client notes (data records with a topic, see `WorkloadClient.note`),
- * which the v2 checkers read.
+ * Operations and watches are recorded as client notes, which the v2 checkers read. A client note is a piece
+ * of data that a run stores under a topic (see `WorkloadClient.note`).
  */
 import { type ByteString, fromText, toText } from '../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
@@ -26,12 +26,15 @@ import { type Script, until } from '../../world/script.ts';
 import { epochNs } from '../../world/time.ts';
 
 /**
- * The topics of the client notes that record a v2 operation's invocation and its result. An operation with no
- * recorded result may have taken effect.
+ * The topics under which `addClientNote` records a v2 operation's invocation and its result. An operation
+ * with no recorded result may have taken effect.
  */
 const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
 
-/** What the v2 workloads need from the run: the time, the timeout and the clients' notes. */
+/**
+ * What v2 calls and watches need from the run: the current time, the client timeout, and a way to record data
+ * for the v2 checkers.
+ */
 interface V2Host {
   readonly scheduler: { readonly nowNs: number };
   knob(name: 'clientTimeoutMs'): number;
@@ -160,7 +163,10 @@ export interface V2WatchRequest {
   readonly recursive?: boolean;
   /** Whether the watch stays open after its first event (default false). */
   readonly stream?: boolean;
-  /** The index to start at. Absent or 0 means the next change. */
+  /**
+   * The store index from which to report changes. If absent or 0, the watch starts with the store's next
+   * change.
+   */
   readonly waitIndex?: number;
 }
 
@@ -174,11 +180,14 @@ export type V2WatchStart =
 
 /** An open v2 watch. */
 export interface OpenV2Watch {
-  /** The id under which the watch and its events are recorded in the run's client notes. */
+  /**
+   * The watch's id, unique among the run's v2 watches. The run records the watch and its events under this
+   * id, for the v2 watch checker.
+   */
   readonly id: number;
   /** The store's index when the watch began (X-Etcd-Index). */
   readonly etcdIndex: number;
-  /** Whether the watch has ended and all its events have been read. */
+  /** Whether the watch has ended, so that `next` will return no more events. */
   readonly isOver: boolean;
   /** Whether the watch ended because its events were not read in time. */
   readonly isOverflown: boolean;
@@ -189,8 +198,9 @@ export interface OpenV2Watch {
 }
 
 /**
- * The topics of the client notes that record a v2 watch. The simulator itself records `skipped`, because a
- * client cannot tell that an installed snapshot made its watch miss changes.
+ * The topics under which `addClientNote` records a v2 watch for the v2 checkers. `skipped` records that the
+ * member installed a snapshot, which makes the watch miss changes. The simulator records it, because a client
+ * cannot tell.
  */
 export const v2WatchTopics = {
   requested: 'v2-watch-request',
@@ -258,8 +268,8 @@ export class V2Watches {
   }
 
   /**
-   * Called when a snapshot replaces the member's store. As in etcd, its watchers stay open and miss the
-   * skipped changes.
+   * Called when a snapshot replaces the member's v2 store. As in etcd, the member's watches stay open, but
+   * miss the changes that the snapshot skips over.
    */
   storeReplaced(member: number, index: number): void {
     for (const watch of this.open) if (watch.member === member) watch.skip(index);
@@ -309,7 +319,8 @@ class Listener implements OpenV2Watch {
     }, timeoutMs);
     const event = found === null ? null : eventOf(found, this.world.scheduler.nowNs);
     if (event !== null) this.record('received', { event });
-    // The watch is complete: it has delivered its single event, or all events up to an overflow.
+    // End the watch once it has nothing more to deliver: after the single event of a non-streaming watch, or
+    // after the last event before an overflow.
     if (watcher.isClosed && (event === null || !watcher.stream)) this.end();
     return event;
   }

@@ -58,7 +58,10 @@ export type Trigger =
   | 'lease'
   /** The member has sent a fragment of a watch response. */
   | 'fragment'
-  /** The member has accepted a watch that starts at a past revision. */
+  /**
+   * The member has handled a watch request and has a watcher that is behind the store, typically because the
+   * watch starts at a past revision.
+   */
   | 'watchFromPast'
   /** The member crashed at a failpoint. */
   | 'failpoint';
@@ -89,18 +92,24 @@ export class World {
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
   readonly wireMode: boolean;
-  /** How often each kind of crash point has occurred on any member (see observation.ts). */
+  /**
+   * How often each kind of event that can prompt a crash recovery test has occurred on any member. Only a few
+   * occurrences are tested (see observation.ts).
+   */
   readonly crashPointCounts = new Map<string, number>();
   /**
-   * The time since which the cluster has been free of faults, as of the last liveness poll. It is reset at
-   * once when a member starts or the membership changes.
+   * The time since which the cluster has been free of faults, as of the last liveness poll. It is set to
+   * Infinity immediately when a member starts or the membership changes.
    */
   stableSinceNs = Infinity;
   /** When an alarm was last raised or cleared on any member. */
   alarmsChangedNs = 0;
   /** Called when a member does something that can start a triggered fault. */
   onTrigger: (trigger: Trigger, member: number) => void = () => undefined;
-  /** Called when a log contains a request that a member may have proposed on its own. */
+  /**
+   * Called when a log entry holds a request that a member may have proposed without a client, such as an
+   * automatic compaction. The cluster adds it to the history.
+   */
   onInternalRequest: (member: number, request: EtcdRequest) => void = () => undefined;
 
   constructor(shared: SharedWorld, options: WorldOptions) {
@@ -132,8 +141,9 @@ export class World {
 }
 
 /**
- * The kinds of scheduler events: those of every world, plus the cluster's own. Each comment describes the
- * event's `target`, `a`, `b` and `payload`.
+ * The kinds of scheduler events: those of every simulation (`WorldEvent`), plus those of an etcd cluster.
+ * Each comment describes the event's `target`, `a`, `b` and `payload`. A "send event" is the trace event that
+ * recorded the send.
  */
 export const Ev = {
   ...WorldEvent,
@@ -147,7 +157,10 @@ export const Ev = {
   response: ownEvents + 3,
   /** target: client endpoint, a: timer token, b: the generation of its process */
   clientTimer: ownEvents + 4,
-  /** target: client endpoint, a: the number of the script's wait that is due */
+  /**
+   * A client's script wakes from a sleep. target: client endpoint, a: a counter that identifies the sleep, so
+   * that outdated events are ignored
+   */
   clientWake: ownEvents + 5,
   /** target: member, a: send event, b: sender, payload: SnapshotEnvelope */
   snapshot: ownEvents + 6,
@@ -159,7 +172,10 @@ export const Ev = {
   peerResponse: ownEvents + 9,
   /** target: member or client, payload: StreamEnvelope */
   stream: ownEvents + 10,
-  /** A slow client reads its next frame. target: client endpoint, a: the version of its read interval */
+  /**
+   * A slow client reads its next watch frame. target: client endpoint, a: a counter that changes with the
+   * client's read interval, so that outdated events are ignored
+   */
   clientTake: ownEvents + 11,
   /** target: receiver, a: send event, b: sender, payload: DamagedFrame */
   corrupted: ownEvents + 12,
@@ -182,7 +198,10 @@ class Roster {
     this.members = voters;
   }
 
-  /** Called with a member's list of members after the entry at `index`. */
+  /**
+   * Called with the member list that some member has after applying the entry at `index`. Updates the roster
+   * if that entry is the newest so far.
+   */
   learn(members: readonly { readonly id: number; readonly isLearner: boolean }[], index: number): void {
     // Ignore the bootstrap entries, which add the initial members one by one.
     if (index <= this.index || members.length === 0 || index <= this.first) return;
@@ -308,7 +327,7 @@ export class AdminResults {
   }
 }
 
-// --- imported data directories
+// --- Starting a cluster from imported data directories
 
 /** A data directory from outside the simulator, which is loaded onto a disk before its member starts. */
 export interface ImportedDirectory extends DiskImage {
@@ -317,7 +336,10 @@ export interface ImportedDirectory extends DiskImage {
   readonly cluster: bigint;
 }
 
-/** Identifies a directory for the run's options: its ids, and a checksum of all names and contents. */
+/**
+ * Returns a fingerprint of an imported data directory, to be stored in the run's options: its member and
+ * cluster ids, its size, and a checksum of all file names and contents.
+ */
 export function recordOf({ node, cluster, directories, files }: ImportedDirectory): ImportedRecord {
   let crc = 0;
   let bytes = 0;

@@ -114,7 +114,7 @@ function sender(addresses: readonly string[]): Machine['send'] {
   };
 }
 
-// --- the protocol (strings hold one byte per character)
+// --- Encoding and parsing the Redis protocol (strings hold one byte per character)
 
 class ErrorReply extends Error {}
 
@@ -137,7 +137,10 @@ const marks = new WeakMap<object, string>();
 const asMap = (list: Reply[]): Reply => (marks.set(list, '%'), list);
 const asPush = (list: Reply[]): Reply => (marks.set(list, '>'), list);
 
-/** Parses the first command. Returns its arguments and its end offset, or null if it is incomplete. */
+/**
+ * Parses the first command in `text`. Returns its arguments and its end offset, or null if the command is
+ * incomplete.
+ */
 function firstCommand(text: string): [string[], number] | null {
   let at = text.indexOf('\n') + 1;
   if (at === 0) return null;
@@ -265,7 +268,7 @@ class Connection {
   }
 }
 
-// --- the commands
+// --- The supported Redis commands
 
 function integer(text: string | undefined): number {
   if (/^-?\d+$/.test(text ?? '')) return Number(text);
@@ -333,8 +336,8 @@ function remove(client: Connection, ...keys: string[]): number {
 }
 
 /**
- * Implements SUBSCRIBE and UNSUBSCRIBE, which reply once per channel. It sends all replies but the last, and
- * returns the last.
+ * Implements SUBSCRIBE and UNSUBSCRIBE, which reply once per channel. It sends all replies except the last
+ * directly, and returns the last reply for the caller to send.
  */
 function subscription(client: Connection, verb: 'subscribe' | 'unsubscribe', channels: string[]): Reply {
   const replies = channels.map(

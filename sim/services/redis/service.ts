@@ -1,5 +1,6 @@
 /**
- * A model of Redis with Sentinel as a service, for Node programs. Its servers run in the worker (server.ts).
+ * A model of Redis with Sentinel as a service, for Node programs. Its servers run in the worker thread that
+ * runs those programs (see server.ts).
  */
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';

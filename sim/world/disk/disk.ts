@@ -69,8 +69,8 @@ export class VirtualDisk implements Disk {
   readonly faults = noDiskFaults();
   latency: DiskLatency;
   /**
-   * Whether a sync has failed while reads still return its data. A process that starts on this page cache
-   * sees data that is not durable.
+   * Whether an fsync has failed since the last power loss and left its data readable in the page cache. A
+   * process that starts in this state reads data that is not durable.
    */
   hidesLoss = false;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
@@ -114,8 +114,8 @@ export class VirtualDisk implements Disk {
 
   truncate(path: string, sizeBytes: number): void {
     const file = this.existing(path);
-    // Truncation zeroes the removed bytes in the page cache. A pending sync must not persist those zeros, so
-    // make its data durable now.
+    // Truncation zeroes the removed bytes in the page cache. A pending sync of this file must not persist
+    // those zeros, so make the data that it covers durable now.
     for (const sync of this.syncs) {
       if (sync.file !== file || sync.hardened) continue;
       file.harden(sync.ranges, sync.size);
@@ -208,7 +208,10 @@ export class VirtualDisk implements Disk {
     return sync.abandoned ? null : { token: sync.token, error };
   }
 
-  /** Completes all pending syncs at once, for a blocking call during which no simulated time passes. */
+  /**
+   * Completes all pending syncs immediately. This supports blocking calls such as `fsyncSync`, during which
+   * no virtual time passes.
+   */
   completeAll(): SyncCompletion[] {
     return this.syncs.map(({ id }) => id).flatMap((id) => this.completeSync(id) ?? []);
   }
@@ -296,7 +299,10 @@ export class VirtualDisk implements Disk {
     this.host.onFault(text, path, offsetBytes, lengthBytes, syncId);
   }
 
-  /** How many times a fault has taken effect. Stalls are not counted, because they do no damage. */
+  /**
+   * The number of times that an injected fault has taken effect on this disk. The start and end of a stall
+   * are not counted, because they do no damage.
+   */
   get faultsHit(): number {
     return this.hits;
   }
@@ -345,8 +351,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Ends a stall. All pending syncs complete in order, either now or at the latest time at which any of them
-   * was due, whichever is later.
+   * Ends a stall. All pending syncs then complete in order, at one time: when the last of them was originally
+   * due, or now if that has passed.
    */
   release(): void {
     if (!this.isStalled) return;
@@ -437,8 +443,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Simulates a power loss. Pending syncs never complete, and afterwards the page cache equals the platter.
-   * `mode` decides what happens to unsynced data:
+   * Simulates a power loss. Pending syncs never complete, and afterwards reads return only the durable
+   * contents. `mode` decides what happens to unsynced data:
    *
    * - `keep`: all of it survives.
    * - `drop`: none of it survives.
@@ -477,7 +483,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Returns a deep copy for another world. Pending syncs are copied too, and the new host must schedule them.
+   * Returns a deep copy of the disk for another simulation. Pending syncs are copied too, and the new host
+   * must schedule their completion.
    */
   clone(host: DiskHost, random: RandomStream): VirtualDisk {
     const copy = new VirtualDisk(host, this.latency, random);
@@ -510,13 +517,16 @@ interface PendingSync {
   readonly size: number;
   readonly changes: readonly NameChange[];
   readonly writeError: DiskErrorCode | null;
-  /** Whether its data was made durable early, because the file was truncated. */
+  /**
+   * Whether this sync's data has already been made durable, because the file was truncated while the sync was
+   * pending.
+   */
   hardened: boolean;
   /** Whether the process that requested it has exited. The sync still completes, but without a callback. */
   abandoned: boolean;
   /**
-   * Whether it was rescheduled after a stall. Completion events may then arrive out of order, and those are
-   * ignored.
+   * Whether the sync was rescheduled when a stall ended. Its original completion event may then still fire,
+   * ahead of earlier syncs of the same file. `completeSync` ignores such an event.
    */
   rescheduled: boolean;
 }
@@ -665,7 +675,7 @@ function anyBit(
   return { file: place.file, bit: byte * 8 + random.below(8) };
 }
 
-/** Returns the files in or below a folder, sorted by path. */
+/** Returns the files in or below a folder, sorted by path. The folder '' means the whole disk. */
 function filesUnder(names: Namespace, folder: string): VirtualFile[] {
   const files = names.files();
   return folder === '' ? files : files.filter((file) => isUnder(names.pathOf(file), folder));

@@ -1,6 +1,6 @@
 /**
- * The disk fault model: what can go wrong, when, and what it does to a member's copy of the log (see
- * `ReplicaDamage`).
+ * The disk fault model: what can go wrong, when, and what harm it does to a member's copy of the log. The
+ * `Harm` type below defines the words in the harm column. The platter is a disk's durable contents.
  *
  *     fault                 affects                          harm      remark
  *     slow, low bandwidth   every sync                       delays
@@ -19,8 +19,8 @@
  *     power loss            unsynced sectors                 none      they were never guaranteed
  *
  * One disk may have several faults at once. The fault atlas (`Atlas`) limits how many disks are damaged at
- * once. In a recoverable run, acknowledged data is never lost and a leader can always be elected. A fault
- * that the atlas vetoes is neither injected nor recorded.
+ * once. In its `recoverable` mode, acknowledged data is never lost and a leader can always be elected. A
+ * fault that the atlas vetoes is neither injected nor recorded.
  */
 import { assert } from '../../../core/base/assert.ts';
 
@@ -39,8 +39,8 @@ export const defaultDiskLatency: DiskLatency = { syncMinNs: 300_000, syncMeanNs:
 
 /**
  * The disk faults that can be switched on and off. They are plain data, so that a fault schedule can store
- * them. Probabilities are in parts per 10,000. Each has its own random stream, which is used only while the
- * probability is above 0.
+ * them. Probabilities are in parts per 10,000. Each probabilistic fault has its own random stream, which is
+ * used only while its probability is above 0.
  *
  * See also `stall`, `flipBit`, `swapWith` and `wipe` of `VirtualDisk`.
  */
@@ -70,8 +70,8 @@ export interface DiskFaults {
    */
   misdirectPer10k: number;
   /**
-   * The probability that a read returns one sector as it was before its last sync. Only syncs made while this
-   * fault is on are affected.
+   * The probability that a read returns one sector's contents from before that sector's last sync. Only
+   * sectors that were synced while this fault was on can be stale.
    */
   staleReadPer10k: number;
   /** The probability that a sync flips one random bit of the disk's durable data. */
@@ -118,7 +118,7 @@ export function isUnder(path: string, folder: string): boolean {
  */
 export type CrashMode = 'keep' | 'drop' | 'tear' | 'random';
 
-/** Returns only the settings that differ from a healthy disk, in the field order of `DiskFaults`. */
+/** Returns only the settings that differ from those of a healthy disk, in the field order of `DiskFaults`. */
 export function faultSettings(faults: DiskFaultSettings): DiskFaultSettings {
   const set = faultNames.filter((name) => faults[name] !== undefined && faults[name] !== healthyDisk[name]);
   return Object.fromEntries(set.map((name) => [name, faults[name]]));
@@ -160,8 +160,8 @@ type Harm = 'delays' | 'stops' | 'forgets' | 'corrupts';
 
 /**
  * What each kind of fault does to a member's copy of the log. Misdirected writes, stale reads and wipes count
- * as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a torn
- * tail, and a wiped disk looks like a new one.
+ * as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a write
+ * that a power loss interrupted, and a wiped disk looks like a new one.
  */
 export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   slow: 'delays',
@@ -191,7 +191,9 @@ export type DamageKind =
   | 'stateRot'
   /** The disk was wiped and the member is still down. Starting the member turns this into a `wipe`. */
   | 'emptied'
-  /** A process starts on a page cache that still serves data from a failed sync. */
+  /**
+   * A process started after a failed sync, while the page cache still served the data that was not persisted.
+   */
   | 'hiddenLoss';
 
 export const harmOfDamage: Readonly<Record<DamageKind, Harm>> = {
@@ -216,14 +218,15 @@ interface Damage {
 }
 
 /**
- * The fault atlas: tracks the damaged copies and decides whether one more may be damaged.
+ * The fault atlas: tracks which members' copies of the log are damaged, and decides whether one more may be
+ * damaged.
  *
- * With n voters and a quorum of q, of which s are stopped and f have forgotten acknowledged entries, it
- * requires:
+ * Take n voters and a quorum of q. Of the voters, s have been stopped by a disk fault, and f have lost
+ * (forgotten) entries that they acknowledged. The atlas requires:
  *
  * - No voter has a corrupt state. Otherwise safety is lost.
- * - n - s - f >= q. Otherwise no leader can be elected and availability is lost. The f voters do not count,
- *   because a gap in the middle of a log prevents a member from starting.
+ * - n - s - f >= q. Otherwise no leader can be elected and availability is lost. The f voters do not count as
+ *   available, because a gap in the middle of a log prevents a member from starting.
  * - f < 2q - n. Otherwise safety is lost: n - q voters may never have had a committed entry, and together
  *   with the f voters they could elect a leader without it. So three or five members allow f = 0, and four or
  *   six allow f = 1. See section 3.8 of the Raft thesis.
@@ -248,7 +251,9 @@ export class Atlas {
     return this.availabilityLost || this.safetyLost;
   }
 
-  /** Updates the voters after a membership change. Only voters' copies count. */
+  /**
+   * Updates the voters after a membership change. Damage to other members does not count towards the limits.
+   */
   setVoters(voters: readonly number[]): void {
     assert(voters.length > 0, 'a cluster must have at least one voter');
     this.voters = [...voters].sort((a, b) => a - b);
@@ -265,8 +270,8 @@ export class Atlas {
   }
 
   /**
-   * Records the damage if the faults are allowed. The caller must inject them if and only if this returns
-   * true.
+   * Records the damage from these faults, if they are allowed. The caller must inject the faults if and only
+   * if this returns true.
    */
   damage(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
     if (!this.allows(kinds, members)) return false;
@@ -281,8 +286,8 @@ export class Atlas {
   }
 
   /**
-   * Marks the member's copy as intact again. Either its fault is off and it has caught up on a healthy disk,
-   * or it was removed and rejoined under a new id.
+   * Marks the member's copy of the log as intact again. Call this once the member has caught up on a healthy
+   * disk, or has been removed and has rejoined under a new id.
    */
   repaired(member: number): void {
     this.harms.delete(member);

@@ -19,8 +19,8 @@ const nothing = new Uint8Array(0);
 const capacityMin = 1024;
 
 /**
- * The largest block size for lazy writes (see `Content`). It is the usual size of a database page, but some
- * runs use smaller pages.
+ * The largest block size for lazy writes, whose bytes are computed only when they are read (see `Content`).
+ * It is the usual size of a database page, but some runs use smaller pages.
  */
 const blockBytesMax = 4096;
 
@@ -31,13 +31,13 @@ interface LazyWrite {
 }
 
 /**
- * The bytes of one version of a file (page cache or platter). A block-aligned `BytesOnDemand` write stays
- * lazy until any byte of this version is read. It can be overwritten, or copied to the other version, without
- * being computed.
+ * The bytes of one version of a file: the cached version or the durable one. The bytes of a block-aligned
+ * `BytesOnDemand` write are not computed until some part of this version is read. Until then the write is
+ * lazy: it can be overwritten by another lazy write, or copied to the other version, at no cost.
  */
 class Content {
   private buffer: Uint8Array = nothing;
-  /** The lazy blocks by start offset. */
+  /** The blocks whose bytes have not been computed yet, by start offset. */
   private readonly lazy = new Map<number, LazyWrite>();
   private blockBytes = blockBytesMax;
 
@@ -115,9 +115,9 @@ export interface SectorCounts {
 }
 
 /**
- * A file in two versions: `cache` is what reads see, and `platter` is what a crash leaves. Both are zero
- * beyond their sizes. The dirty ranges cover all differences between them, except those that a failed sync
- * discarded.
+ * A file in two versions: `cache` is what reads see, and `platter` is the durable version that a crash
+ * leaves. Both are zero beyond their sizes. The dirty ranges are the unsynced writes that no sync has picked
+ * up yet. The data of a failed sync is no longer dirty, although it never reached the platter.
  */
 export class VirtualFile {
   readonly kind = 'file';
@@ -128,8 +128,8 @@ export class VirtualFile {
   private cache = new Content();
   private platter = new Content();
   /**
-   * While the file is idle (see `settle`), the platter is stored only as the sectors in which it differs from
-   * the cache.
+   * A compact form of the durable contents that `settle` creates for an idle file: only the sectors in which
+   * they differ from the cache. Null while `platter` holds the full contents.
    */
   private platterDiff: ReadonlyMap<number, Uint8Array> | null = null;
   private dirty: Ranges = [];
@@ -141,7 +141,8 @@ export class VirtualFile {
     this.unsettle();
     const end = offset + written.length;
     this.cache.write(offset, written);
-    // A gap is dirty too: the platter may still hold old bytes there, because of an unsynced truncate.
+    // If the write starts beyond the end of the file, mark the gap as dirty too. After an unsynced truncate,
+    // the durable version may still hold old bytes there.
     const start = offset > this.size ? this.size : offset;
     // Use an array literal for the first range. A file usually has just one dirty range, and pushing to an
     // empty array would allocate 17 slots.
@@ -197,7 +198,7 @@ export class VirtualFile {
     this.platterSize = size;
   }
 
-  /** Saves the platter's current contents of these ranges, for later stale reads. */
+  /** Saves the current durable contents of these ranges, so that a stale read fault can return them later. */
   remember(ranges: Ranges): void {
     for (const sector of touchedSectors(ranges)) this.older.set(sector, this.platterSector(sector));
   }
@@ -222,7 +223,7 @@ export class VirtualFile {
     return bytes;
   }
 
-  /** A copy of one sector of the platter, zero beyond its end. */
+  /** Returns a copy of one sector of the file's durable contents, zero-padded beyond their end. */
   platterSector(sector: number): Uint8Array {
     this.unsettle();
     const bytes = new Uint8Array(sectorBytes);
@@ -232,7 +233,10 @@ export class VirtualFile {
     return bytes;
   }
 
-  /** Writes one sector of the platter, bypassing the cache. Bytes beyond the platter's size are ignored. */
+  /**
+   * Overwrites one sector of the file's durable contents, bypassing the page cache. Bytes beyond the durable
+   * size are ignored.
+   */
   setPlatterSector(sector: number, bytes: Uint8Array): void {
     this.unsettle();
     const start = sector * sectorBytes;
@@ -244,7 +248,10 @@ export class VirtualFile {
     return rangesTouch(this.dirty, sector);
   }
 
-  /** Reloads one sector of the cache from the platter. The sector must not have unsynced data. */
+  /**
+   * Reloads one sector of the page cache from the file's durable contents. The sector must not have unsynced
+   * data.
+   */
   evict(sector: number): void {
     this.unsettle();
     const start = sector * sectorBytes;
@@ -252,22 +259,22 @@ export class VirtualFile {
     if (start < end) this.cache.upTo(end).set(this.platterSector(sector).subarray(0, end - start), start);
   }
 
-  /** Power loss that keeps every un-synced byte. */
+  /** Simulates a power loss in which every unsynced byte of this file survives. */
   crashKeeping(counts: SectorCounts): void {
     counts.kept += touchedSectors(this.dirty).length;
     this.harden(this.dirty, this.size);
     this.reload();
   }
 
-  /** Power loss that drops every un-synced byte. */
+  /** Simulates a power loss in which every unsynced byte of this file is lost. */
   crashDropping(counts: SectorCounts): void {
     counts.dropped += touchedSectors(this.dirty).length;
     this.reload();
   }
 
   /**
-   * Power loss that keeps or loses each unsynced sector, and the size change, independently. Returns whether
-   * some sectors were kept and others lost.
+   * Simulates a power loss that keeps or loses each unsynced sector, and the size change, independently.
+   * Returns whether some sectors were kept and others lost.
    */
   crashTearing(random: Random, counts: SectorCounts): boolean {
     this.unsettle();
@@ -313,11 +320,12 @@ export class VirtualFile {
   }
 
   /**
-   * Saves memory by storing the data that the cache and the platter share only once, until the file is next
-   * used.
+   * Saves memory while the file is idle, by storing only once the data that its cached and durable versions
+   * share. The next use of the file undoes this.
    */
   settle(): void {
-    // Lazy blocks are already shared between the two versions.
+    // Do nothing if the file is already compact, or if it has lazy blocks, which the two versions already
+    // share.
     if (this.platterDiff !== null || !this.cache.isMaterialized || !this.platter.isMaterialized) return;
     const cache = this.cache.upTo(this.platterSize);
     const platter = this.platter.upTo(this.platterSize);
@@ -326,7 +334,7 @@ export class VirtualFile {
       if (isEqualSector(cache, platter, start)) continue;
       const sector = start / sectorBytes;
       platterDiff.set(sector, this.platterSector(sector));
-      // With this many differences, the saving is not worthwhile.
+      // Give up if so many sectors differ that little memory would be saved.
       if (platterDiff.size * diffShareMax > this.platterSize / sectorBytes) return;
     }
     this.platterDiff = platterDiff;
@@ -357,7 +365,10 @@ export class VirtualFile {
   }
 }
 
-/** `settle` gives up if more than one in this many sectors differs. */
+/**
+ * `VirtualFile.settle` stores a file compactly only if at most 1 in 8 of its sectors differs between the
+ * cached and the durable version.
+ */
 const diffShareMax = 8;
 
 function isEqualSector(a: Uint8Array, b: Uint8Array, start: number): boolean {
@@ -372,8 +383,8 @@ function grown(bytes: Uint8Array, needed: number): Uint8Array {
 }
 
 /**
- * Byte ranges in the order they were written, flat: [start, end, start, end, ...]. Appending to the last one
- * extends it, so a file that only grows has one range however many writes it got.
+ * Byte ranges in the order in which they were written, as a flat list: [start, end, start, end, ...]. A write
+ * that touches the last range extends that range, so a file that is only appended to has a single range.
  */
 export type Ranges = number[];
 
@@ -429,7 +440,10 @@ export class VirtualDirectory {
   durable = new Map<string, Node>();
 }
 
-/** An atomic change of names. As in a journaling file system, a crash keeps all of a rename or none of it. */
+/**
+ * An atomic change to directory entries: a creation, a removal or a rename. As in a journaling file system, a
+ * crash keeps all of a rename or none of it.
+ */
 export interface NameChange {
   readonly removeFrom: VirtualDirectory | null;
   readonly removeName: string;
@@ -438,7 +452,9 @@ export interface NameChange {
   readonly node: Node;
 }
 
-/** The tree of directories and the name changes that no directory sync has covered yet, oldest first. */
+/**
+ * A disk's directory tree, and the creations, removals and renames that no directory sync has covered yet.
+ */
 export class Namespace {
   root = new VirtualDirectory();
   private pending: NameChange[] = [];
@@ -556,7 +572,10 @@ export class Namespace {
     return this.pending.length > 0;
   }
 
-  /** Returns every file that is reachable by a live or durable name, once each, in path order. */
+  /**
+   * Returns every file once: first those reachable through a current or a durable name, in path order, and
+   * then those that only an unsynced name change refers to.
+   */
   files(): VirtualFile[] {
     const seen = new Set<Node>();
     const files: VirtualFile[] = [];
@@ -579,7 +598,10 @@ export class Namespace {
     return files;
   }
 
-  /** Returns a file's live path, or else its durable path, or '' if it has neither. */
+  /**
+   * Returns a file's current path, or else the path that a crash would leave it with, or '' if it has
+   * neither.
+   */
   pathOf(file: VirtualFile): string {
     const find = (directory: VirtualDirectory, names: 'live' | 'durable', above: string): string => {
       for (const [name, node] of directory[names]) {
@@ -594,8 +616,8 @@ export class Namespace {
   }
 
   /**
-   * Simulates a power loss: persists each unsynced change for which `keep` returns true, then resets the live
-   * names to the durable ones.
+   * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and then
+   * resets every directory to its durable entries.
    */
   crash(keep: (random: Random) => boolean, random: Random): { kept: number; dropped: number } {
     const kept = this.pending.filter(() => keep(random));

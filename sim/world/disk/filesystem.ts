@@ -55,12 +55,15 @@ export interface FileAttributes {
   mtimeMs: number;
 }
 
-/** Read-only files beneath the disk's, such as the user's project. */
+/**
+ * Read-only files that are visible beneath a machine's own files, as in an overlay filesystem. The user's
+ * project directory is an example.
+ */
 export interface LowerLayer {
   find(path: string): FileEntry | null;
-  /** Called only for a directory that exists. */
+  /** Returns the names in a directory. It is called only for a directory that exists. */
   list(path: string): readonly string[];
-  /** Called only for a file that exists. */
+  /** Returns a file's contents. It is called only for a file that exists. */
   read(path: string): Uint8Array;
 }
 
@@ -141,7 +144,9 @@ export const isWithin = (path: string, ancestor: string): boolean =>
 export class FileSystem {
   /** @internal */
   lower: LowerLayer | null = null;
-  /** Called synchronously after each change that this process makes. */
+  /**
+   * Callbacks for watching files. Each is called synchronously after every change that this process makes.
+   */
   readonly watchers = new Set<(event: 'rename' | 'change', path: string) => void>();
   private readonly owner: FileSystemOwner;
   private readonly disk: VirtualDisk;
@@ -157,7 +162,7 @@ export class FileSystem {
     inodesByDisk.set(this.disk, this.inodes);
   }
 
-  // --- names
+  // --- Looking up, creating, removing and renaming files and directories
 
   /** Returns the type and size of the file or directory at `path`, or null if it does not exist. */
   find(path: string): FileEntry | null {
@@ -246,7 +251,7 @@ export class FileSystem {
     for (const path of [from, to]) this.notify('rename', path);
   }
 
-  // --- contents
+  // --- Opening, reading and writing files
 
   /** Opens a file and returns its descriptor. */
   open(path: string, options: OpenOptions): number {
@@ -309,17 +314,20 @@ export class FileSystem {
     this.notify('change', path);
   }
 
-  // --- durability
+  // --- Syncing to disk
 
   /** Syncs a file or directory and all of its parents, then calls back with null or the error. */
   sync(path: string, then: (error: DiskErrorCode | null) => void): void {
     this.startSync(path, (error, cause) => this.owner.post(() => then(error), 0, cause));
   }
 
-  /** Syncs without letting time pass, for a blocking call. This also completes the syncs in progress. */
+  /**
+   * Syncs a file or directory without letting virtual time pass, as a blocking call needs. It also completes
+   * all other syncs in progress on this disk. Throws FileError if the sync fails.
+   */
   syncNow(path: string): void {
     const { machine } = this.owner;
-    // Start with EIO. If the disk is stalled, the sync never completes and this error is thrown.
+    // Assume EIO until the sync reports a result. On a stalled disk it never does, so EIO is thrown.
     let failure = 'EIO' as DiskErrorCode | null;
     this.startSync(path, (error) => (failure = error));
     for (const completion of this.disk.completeAll()) machine.onSyncComplete(completion, machine.cause);
@@ -344,7 +352,7 @@ export class FileSystem {
     }
   }
 
-  // --- helpers
+  // --- Private helpers
 
   private fileOf(descriptor: number, syscall: string): OpenFile {
     const file = this.openFiles.get(descriptor);

@@ -33,7 +33,7 @@ const silentHost: DiskHost = {
 export function diskAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): VirtualDisk {
   const copy = disk.clone(silentHost, random.fork('copy'));
   copy.crash(random, mode);
-  // Clear the faults, so that reads return exactly what is on the platter.
+  // Turn off the copy's disk faults, so that reads return exactly the durable contents.
   Object.assign(copy.faults, noDiskFaults());
   copy.release();
   return copy;

@@ -370,7 +370,7 @@ function withEntry<Value>(
   return new Map(entries.sort(([a], [b]) => compareStrings(a, b)));
 }
 
-// --- key permissions
+// --- Checking permission to read and write keys
 
 /** The key range [low, high). A null `high` means unbounded. */
 interface Span {

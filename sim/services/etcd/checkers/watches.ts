@@ -1,14 +1,14 @@
 /**
  * Checks watch events against etcd's Watch API guarantees, the same ones that its robustness suite validates.
  *
- * The reference is the list of changes from the store check's linearization. Each watch's responses are
- * scanned once, alongside the changes that it should receive:
+ * The reference is the list of the store's changes, as reconstructed by the store's linearizability check.
+ * Each watch's responses are scanned once, alongside the changes that it should receive:
  *
  *     the store applied   put(x, 1) at revision 2, put(x, 2) at 3, put(x, 3) at 4
  *     a watch received    put(x, 1) of 2, put(x, 3) of 4        <- violation: revision 3 is missing
  *
- * Without the changes, only contradictions within a watcher's own responses are found. The other guarantees
- * are `unknown`.
+ * If that list is not available, only contradictions within a watcher's own responses are found. The
+ * guarantees that need the list are reported as `unknown`.
  */
 import { type ByteString, emptyByteString, toText } from '../../../../core/base/bytes.ts';
 import { quoted } from './history/call_format.ts';
@@ -148,7 +148,7 @@ interface WatchViolation extends StructuredMessage {
   readonly watch: number;
   readonly details: readonly StructuredMessage[];
   readonly atNs: number;
-  /** The revision in question. */
+  /** The revision of the wrong or missing event. */
   readonly revision: number;
   readonly key: string | null;
 }
@@ -163,7 +163,7 @@ class WatchReader {
   /** The highest revision that any client requested to compact. */
   private readonly compacted: number;
   private readonly time: TimeText;
-  /** The first key of the range, which is the only key if `single`. */
+  /** The first key of the watched range. If `single` is true, it is the only watched key. */
   private readonly from: ByteString;
   private readonly single: boolean;
   private readonly noPut: boolean;
@@ -174,20 +174,29 @@ class WatchReader {
   private start = 0;
   private last = 0;
   private lastResponse: WatchResponse | null = null;
-  /** The keys seen at the last revision: the first one, and a set of any others. */
+  /**
+   * The keys of the events received for the latest revision, used to detect duplicates. `lastKey` is the
+   * first of them, and `lastKeys` holds the rest.
+   */
   private lastKey = '';
   private readonly lastKeys = new Set<string>();
   private progress = 0;
-  /** The index of the next expected change: in all changes, or in `own` for a single key. */
+  /**
+   * The position of the next change that the watch should receive. It is an index into `changes`, or into
+   * `own` for a single-key watch.
+   */
   private next = 0;
   private received = false;
   /** False while the watch's start revision is unknown. */
   private anchored = false;
-  /** Per key of the store: 1 if it is in the range. */
+  /** Per key of the store: 1 if it is in the watched range. */
   private readonly wanted: Uint8Array;
   /** For a single-key watch, the indexes of that key's changes. Null for a range watch. */
   private readonly own: readonly number[] | null;
-  /** Caches `due`: -1 for no change, -2 if not looked up yet. */
+  /**
+   * Caches the result of `due()`: the index of the next expected change, -1 if there is none, or
+   * `notLookedUp`.
+   */
   private dueNow = notLookedUp;
   private readonly formatter: WatchFormatter;
 
@@ -230,7 +239,10 @@ class WatchReader {
     return this.violation;
   }
 
-  /** Checks that the last revision was delivered completely, since no later response can reveal a gap. */
+  /**
+   * At the end of the history, checks that the watch received all events of the last revision that it started
+   * to receive.
+   */
   private atEnd(): void {
     const due = this.due();
     if (due < 0 || this.changes?.revision[due] !== this.last || this.lastResponse?.fragment === true) return;
@@ -274,7 +286,7 @@ class WatchReader {
     };
   }
 
-  // --- responses
+  // --- Checking each watch response
 
   private onProgress({ header: { revision } }: WatchResponse): void {
     if (revision < this.progress) {
@@ -292,8 +304,8 @@ class WatchReader {
     const missing = this.changes?.revision[due] as number;
     const key = this.formatter.keyOf(due);
     const late = this.comesLater(missing, key);
-    // An event that arrives after its progress notification violates bookmarkability. One that never arrives
-    // violates reliability.
+    // An event that arrives after a progress notification for its revision violates `bookmarkable`. An event
+    // that never arrives violates `reliable`.
     const rest =
       late === null
         ? msg('watch/never-delivered', 'was not')
@@ -440,7 +452,7 @@ class WatchReader {
     return id >= 0 ? this.wanted[id] === 1 : inRange(key, this.from, this.watch.request.range_end);
   }
 
-  // --- against the store's changes
+  // --- Comparing events with the store's changes
 
   /** Advances `next` to the first change at or after a revision. */
   private seek(revision: number): void {
@@ -456,7 +468,10 @@ class WatchReader {
       this.next++;
   }
 
-  /** The next change that the watch should receive, or -1. */
+  /**
+   * Returns the index of the next change that the watch should receive, or -1 if there is none or it is
+   * unknown.
+   */
   private due(): number {
     if (this.dueNow === notLookedUp) this.dueNow = this.lookUp();
     return this.dueNow;
@@ -578,7 +593,8 @@ class WatchReader {
     const { key, mod_revision: modRevision } = event.kv;
     const before = changes.foundKey(due) ? (changes.previous[due] as number) : -1;
     if (shown === null) {
-      // The store looks up the previous pair when it sends the event, and it may be compacted by then.
+      // An event may lack the previous pair if the key did not exist, or if that pair may have been compacted
+      // before the event was sent.
       if (before < 0 || modRevision - 1 < this.compacted) return;
       return this.fail('prevKv', modRevision, key, (context) =>
         msg('watch/missing-previous', '{watch}: {event} came without the pair before, {change}, at {time}', {

@@ -80,7 +80,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
   },
 });
 
-// --- calls
+// --- Injecting extra calls into a client
 
 /** A lone UTF-16 surrogate is not a character and has no UTF-8 encoding. */
 const halfCharacter = /\p{Surrogate}/u;
@@ -94,7 +94,8 @@ function stringOfLength(low: number, high: number): z.ZodType<string> {
 }
 
 /**
- * The maximum lengths of an injected call's key and value. Longer strings would be of no use on a timeline.
+ * The maximum lengths of an injected call's key and value. Longer strings could not be shown usefully on the
+ * viewer's timeline.
  */
 const keyLengthMax = 1024;
 const valueLengthMax = 16_384;
@@ -103,14 +104,14 @@ const ttlSecondsMax = 86_400;
 
 const key = stringOfLength(1, keyLengthMax);
 const lease = wholeNumber(1);
-/** Pins the call to one member. If absent, the client chooses as usual. */
+/** The member to send the call to. If absent, the client library chooses a member as usual. */
 const via = z.int().optional();
 /** Whether the member serves the read from its local state, which may be stale. */
 const serializable = z.boolean().optional();
 
 /** The calls that can be injected into a client. Keys and values are strings. */
 const calls = {
-  /** With a lease, the key is deleted when the lease ends. */
+  /** Writes a key. With `lease`, the key is deleted when that lease ends. */
   put: { key, value: stringOfLength(0, valueLengthMax), lease: lease.optional(), via },
   get: { key, serializable, via },
   /** Reads all keys with this prefix. The empty prefix matches every key. */
@@ -120,7 +121,10 @@ const calls = {
   grant: { lease, ttlSeconds: wholeNumber(1, ttlSecondsMax), keep: z.boolean(), via },
   stopKeeping: { lease },
   revoke: { lease, via },
-  /** Watches from now on, or from `startRevision`. With `prefix`, `key` is a prefix. */
+  /**
+   * Watches a key from now on, or from `startRevision`. With `prefix`, it watches all keys that begin with
+   * `key`.
+   */
   watch: {
     key: stringOfLength(0, keyLengthMax),
     prefix: z.boolean().optional(),
@@ -234,7 +238,7 @@ function joined(messages: readonly StructuredMessage[]): StructuredMessage {
   return messages.reduce((first, second) => msg('fault/sequence', '{first}; {second}', { first, second }));
 }
 
-/** Returns shrink candidates that each omit one optional field. */
+/** Returns simpler versions of a call for the shrinker to try. Each omits one optional field. */
 function simplerCalls(request: ClientCall): ClientCall[] {
   const special = ['via', 'lease', 'serializable', 'startRevision'] as const;
   return special
@@ -273,7 +277,7 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
   },
 });
 
-// --- misbehaving clients
+// --- Faults that make a client misbehave
 
 /** The maximum number of requests in one `hostile` fault. To send more, inject the fault several times. */
 const hostileMax = 1000;

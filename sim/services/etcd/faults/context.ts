@@ -15,9 +15,9 @@ export interface EtcdFaultContext {
   forge(from: number, to: number, type: number, how: Forgery): void;
   setAtlas(mode: AtlasMode): void;
   hasFailpoint(site: string): boolean;
-  /** Sends a membership or leadership request to the member `via`. */
+  /** Sends the member `via` a request to add, remove or promote `member`, or to make it the leader. */
   changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
-  /** Sends a member this many requests that go through the log. */
+  /** Sends a member `count` no-op requests, each of which adds an entry to the Raft log. */
   flood(member: number, count: number, cause: number): void;
 }
 
@@ -42,7 +42,10 @@ export interface ClientMachine {
   /** Whether the client ignores all responses. */
   readonly isDeaf: boolean;
   setDeaf(deaf: boolean): void;
-  /** Sends the fuzzed requests with these numbers, without waiting for responses. */
+  /**
+   * Sends `count` fuzzed requests without waiting for responses. They are generated from consecutive seeds,
+   * starting at `first`.
+   */
   sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void;
   /** Whether the client has a pending call. */
   readonly busy: boolean;

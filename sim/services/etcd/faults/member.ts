@@ -1,4 +1,7 @@
-/** Faults of etcd's members: failpoints, administrative requests, mixed versions and the fault atlas. */
+/**
+ * Faults of etcd's members: failpoints, administrative requests, floods of proposals and mixed versions. The
+ * `atlas` fault sets how much disk damage is allowed.
+ */
 import * as z from 'zod';
 import { isBugId } from '../../../../core/bugs.ts';
 import { wholeNumber } from '../../../base/input.ts';

@@ -1,4 +1,4 @@
-/** Faults that deliver recorded raft messages again. */
+/** Faults that deliver recently sent Raft messages a second time. */
 import * as z from 'zod';
 import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/message_names.ts';
 import { checkInput, wholeNumber } from '../../../base/input.ts';

@@ -13,8 +13,8 @@ export interface EtcdFaultMethods {
    */
   failpoint(member: MachineRef, site: string, skip?: number): boolean;
   /**
-   * Sends the member `count` no-op requests that go through the log. Returns false if it does not accept
-   * requests now.
+   * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Returns false if
+   * the member does not accept requests now.
    */
   flood(member: MachineRef, count: number): boolean;
   /**
@@ -23,8 +23,8 @@ export interface EtcdFaultMethods {
    */
   unrestricted(): void;
   /**
-   * Immediately delivers the last messages of a type on these links again (up to 8 per link). `last` defaults
-   * to 1.
+   * Immediately delivers a second copy of the most recent Raft messages of this type on each link from `from`
+   * to `to`. `last` is the number of messages per link (default 1, at most 8).
    */
   repeat(from: MachineList, to: MachineList, type: MessageTypeName, last?: number): void;
   /**
@@ -47,8 +47,9 @@ export interface EtcdFaultMethods {
    */
   call(client: MachineRef, request: NamedVia<ClientCall>): boolean;
   /**
-   * Makes a client send `count` fuzzed requests. Each request is generated from a number, and `first` is the
-   * number of the first one (default: random).
+   * Makes a client send `count` fuzzed requests. They are generated from consecutive seeds, starting at
+   * `first` (default: random). With `asAdmin`, they include administrative requests that can stop the
+   * cluster.
    */
   sendHostile(
     client: MachineRef,
@@ -65,6 +66,6 @@ export interface EtcdFaultMethods {
    * you can try again later.
    */
   vanish(client: MachineRef): boolean;
-  /** Replaces a client that vanished with a new process, which has no script and no state. */
+  /** Replaces a client that was killed by `vanish` with a new process, which has no script and no state. */
   comeBack(client: MachineRef): void;
 }

@@ -190,7 +190,8 @@ export const describeEtcdCall: GrpcDescriber = (path, requestBytes, responseByte
     if (responseBytes === undefined) return commandText(request);
     return responseText(request, decodeResponse(kind, responseBytes.subarray(prefixBytes)) as EtcdResponse);
   } catch {
-    // The first chunk did not hold the whole message.
+    // Give no description if the bytes cannot be decoded, for example because they hold only part of the
+    // message.
     return null;
   }
 };

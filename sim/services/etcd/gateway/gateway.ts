@@ -14,7 +14,10 @@ import { clusterOf, type EtcdInstance, type EtcdService } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { GatewayRecorder } from './recorder.ts';
 
-/** Makes each member serve gRPC and HTTP on port 2379, if the scenario has other services. It needs Node. */
+/**
+ * Returns an etcd service whose members also serve gRPC and HTTP on port 2379, provided that the scenario has
+ * machines of other services. This works only in Node, not in a browser.
+ */
 export function withGateway(service: EtcdService): EtcdService {
   return {
     ...service,

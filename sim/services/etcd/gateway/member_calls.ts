@@ -23,7 +23,7 @@ import { type GatewayRecorder, WatchRecorder } from './recorder.ts';
 /** The calls that the gateway process can make on its member, in addition to the usual system calls. */
 export type MemberCalls = ReturnType<typeof createMemberCalls>;
 
-/** A V2Error as data, because cloning an error drops its fields. */
+/** A V2Error as plain data, because an error loses its custom fields when it is sent to another thread. */
 export type V2ErrorData = { readonly kind: 'error' } & Pick<V2Error, 'code' | 'reason' | 'index'>;
 
 /** The result of a v2 request as plain data. */
@@ -68,7 +68,9 @@ export function createMemberCalls(
         machine.cause,
       );
     },
-    /** Returns the id of a new watch stream. Its first frame must be `open`. */
+    /**
+     * Creates a watch stream and returns its id. The first frame that the caller sends on it must be `open`.
+     */
     createStream(callback: CallbackId<[StreamFrame]>): number {
       const watches = new WatchRecorder(recorder.cluster, process.host.name);
       const stream = machine.createLocalStream((frame) => {

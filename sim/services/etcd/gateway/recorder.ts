@@ -98,7 +98,10 @@ function classify(request: ClientRequest, response: ClientResponse): Outcome {
   return { status: mayHaveEffect ? 'unknown' : 'fail', message: response.message, error: response };
 }
 
-/** Records the watches of one stream. A watch that a client resumes on another stream is a new watch. */
+/**
+ * Records the watches of one stream. If a client resumes a watch on another stream, it is recorded as a new
+ * watch.
+ */
 export class WatchRecorder {
   private readonly cluster: Cluster;
   private readonly client: string;
@@ -137,7 +140,7 @@ export class WatchRecorder {
       history.watches.push(record);
       this.active.set(response.watch_id, { record, fragments: [] });
     }
-    // A response to a progress request belongs to no watch.
+    // There may be no matching watch: the response to a progress request is addressed to the whole stream.
     const watch = this.active.get(response.watch_id);
     if (watch === undefined) return;
     if (response.canceled) this.active.delete(response.watch_id);

@@ -548,7 +548,7 @@ function readBefore(fields: Fields, isRequested: boolean | undefined): Pair | nu
   return isRequested === true && !fields.isNull('prevKv') ? null : undefined;
 }
 
-// --- watches
+// --- Writing and reading watches as JSON
 
 export function watchRequestJson(request: WatchCreateRequest): Json {
   const { range_end, filters = [], prev_kv, progress_notify } = request;

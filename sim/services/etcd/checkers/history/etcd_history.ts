@@ -68,7 +68,7 @@ export interface PersistedEntry {
   readonly revision?: number;
 }
 
-// --- requests
+// --- The requests that the checkers cover
 
 const checkedKinds = [
   'put',
@@ -108,7 +108,7 @@ export function isLocalRead(request: EtcdRequest): boolean {
   return [...request.txn.success, ...request.txn.failure].every(isLocalRead);
 }
 
-// --- responses
+// --- Responses, which may be only partly recorded
 
 export type KeyValue = RangeResponse['kvs'][number];
 /** A 64-bit lease id. */
@@ -275,7 +275,7 @@ function withLeast<Body extends { readonly TTL?: number }>(body: Body, least: (t
   return body.TTL === undefined ? body : { ...body, TTL: least(body.TTL) };
 }
 
-// --- watches
+// --- Recorded watches and their events
 
 /** One watcher since its creation, across all streams that carried it. Responses are in arrival order. */
 export interface WatchRecord {
@@ -337,7 +337,7 @@ export function firstKeyOf({ key }: WatchCreateRequest): ByteString {
   return key === '' ? ('\0' as ByteString) : key;
 }
 
-// --- ranges
+// --- Key ranges, and the filters and sorting of range requests
 
 /** The range end that means "to the last key" (etcd: WithFromKey). */
 export const toTheEnd = '\0' as ByteString;
@@ -402,7 +402,7 @@ export function isInKeyOrder(request: RangeRequest): boolean {
   return sortingOf(request) === null && !isFiltered(request);
 }
 
-// --- compares
+// --- The compares of a txn
 
 /**
  * If a compare requires a single key to have an exact mod revision, returns that revision. Returns 0 if it

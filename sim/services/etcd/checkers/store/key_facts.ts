@@ -21,23 +21,23 @@ export class KeyFacts {
   readonly evidence: ReadonlyMap<number, readonly ObservedWrite[]>;
   readonly persisted: ReadonlyMap<number, string>;
   /**
-   * Per key, the intervals in which it was unchanged: `value` is the slot of an observed put, and `other` the
-   * last slot before any further change. Only intervals that start at or contain an open slot are kept.
+   * Per key: the intervals of slots (revisions) in which reads prove that the key did not change. In each
+   * entry, `value` is the slot of an observed put, and `other` is the last slot at which that put was still
+   * seen. An interval is kept only if it includes a revision that no response claims.
    */
   readonly calm = new Lists();
   /**
-   * A segment is the range of slots (from, to] between two observed versions of one key. Its `quota` is the
-   * number of puts that the version difference implies, minus those that a response claims or a read
-   * observed. The segments of key k have the indexes from `segmentStart[k]` up to `segmentStart[k + 1]`, in
-   * slot order. Only segments that contain an open slot are kept.
+   * A segment is the range of slots (revisions) (from, to] between two observed versions of one key. Its
+   * `quota` is the number of puts in it that are still unexplained: the difference between the two versions,
+   * minus the puts that a response claims or a read observed.
+   *
+   * The segments of key k have the indexes from `segmentStart[k]` up to `segmentStart[k + 1]`, in slot order.
+   * A segment is kept only if it includes a revision that no response claims.
    */
   readonly segmentStart: Int32Array;
   readonly segmentFrom: Int32Array;
   readonly segmentTo: Int32Array;
   readonly quota: Int32Array;
-  /** Per key: the range (from, until] in which `mayChange` last found it unchanged. */
-  readonly leftFrom: Int32Array;
-  readonly leftUntil: Int32Array;
   readonly missing: readonly MissingChange[];
   private readonly seen: ObservedWrites;
   private readonly calms: Cursor;
@@ -66,17 +66,21 @@ export class KeyFacts {
     this.gone = new Cursor(seen.absent);
     this.changes = new Cursor(seen.differs);
     this.segmentPlace = new Int32Array(keys);
-    this.leftFrom = new Int32Array(keys);
-    this.leftUntil = new Int32Array(keys);
   }
 
-  /** The key's segment that contains the slot, or -1. */
+  /**
+   * Returns the index of the key's segment (a range between two observed versions) that contains `slot`, or
+   * -1.
+   */
   segmentAt(key: number, slot: number): number {
     const at = this.segmentEndingFrom(key, slot);
     return at >= 0 && (this.segmentFrom[at] as number) < slot ? at : -1;
   }
 
-  /** The key's first segment that ends at or after the slot, or -1. */
+  /**
+   * Returns the index of the key's first segment (a range between two observed versions) that ends at or
+   * after `slot`, or -1.
+   */
   segmentEndingFrom(key: number, slot: number): number {
     const { segmentTo, segmentStart } = this;
     const [start, end] = [segmentStart[key] as number, segmentStart[key + 1] as number];
@@ -91,37 +95,37 @@ export class KeyFacts {
   mayChange(key: number, slot: number): boolean {
     // Intervals do not overlap, so only the last one that started before the slot can contain it.
     const at = this.calms.placeAbove(key, slot - 1) - 1;
-    if (at >= (this.calm.start[key] as number)) {
-      const until = this.calm.other[at] as number;
-      if (until >= slot) {
-        this.leftFrom[key] = this.calm.value[at] as number;
-        this.leftUntil[key] = until;
-        return false;
-      }
-    }
+    if (at >= (this.calm.start[key] as number) && (this.calm.other[at] as number) >= slot) return false;
     const segment = this.segmentAt(key, slot);
-    if (segment < 0 || (this.quota[segment] as number) > 0 || this.seen.evidence.has(slot)) return true;
-    this.leftFrom[key] = this.segmentFrom[segment] as number;
-    this.leftUntil[key] = this.segmentTo[segment] as number;
-    return false;
+    return segment < 0 || (this.quota[segment] as number) > 0 || this.seen.evidence.has(slot);
   }
 
-  /** The key's first known write after a slot, or Infinity. */
+  /**
+   * Returns the first slot (revision) after `slot` at which a completed write changed the key, or Infinity.
+   */
   nextWrite(key: number, slot: number): number {
     return this.known.above(key, slot);
   }
 
-  /** The first slot after this one with a known write or an observed put of the key. */
+  /**
+   * Returns the first slot (revision) after `slot` at which a completed write or an observed put changed the
+   * key, or Infinity.
+   */
   rewritten(key: number, slot: number): number {
     return Math.min(this.known.above(key, slot), this.calms.above(key, slot));
   }
 
-  /** The first slot from this one on at which the key is observed to exist. */
+  /**
+   * Returns the first slot (revision) at or after `slot` at which the key was observed to exist, or Infinity.
+   */
   presentFrom(key: number, slot: number): number {
     return this.exists.above(key, slot - 1);
   }
 
-  /** The first slot from this one on at which the key is observed to be absent. */
+  /**
+   * Returns the first slot (revision) at or after `slot` at which the key was observed to be absent, or
+   * Infinity.
+   */
   absentFrom(key: number, slot: number): number {
     return this.gone.above(key, slot - 1);
   }
@@ -153,7 +157,8 @@ export class KeyFacts {
   }
 
   /**
-   * The first slot in [slot, end) at which the key was observed not to have mod revision `mod`, or Infinity.
+   * Returns the first slot in [slot, end) at which a failed compare showed that the key's mod revision was
+   * not `mod`. Returns Infinity if there is none.
    */
   changedBefore(key: number, slot: number, mod: number, end: number): number {
     const { start, value: at, other: from } = this.seen.differs;
@@ -165,7 +170,10 @@ export class KeyFacts {
   }
 }
 
-/** The next observation of a key. */
+/**
+ * The result of `KeyFacts.next`: whether a key is next observed to be present or absent, and at which slot
+ * (revision).
+ */
 export interface NextSeen {
   kind: 'present' | 'absent' | 'nothing';
   at: number;
@@ -184,7 +192,10 @@ interface SegmentColumns {
   readonly quota: Int32Array;
 }
 
-/** Splits each key's history at its observed versions, and counts the unknown changes in between. */
+/**
+ * Splits each key's history into segments at its observed versions, and counts the unexplained puts in each
+ * segment.
+ */
 class Segments {
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
@@ -195,13 +206,14 @@ class Segments {
    */
   private readonly ordinal: Int32Array;
   private readonly moreOrdinals = new Map<number, Map<number, number>>();
-  // Per key: the number of changes so far, and the last observed version.
+  // Per key: `changes` counts its known changes so far. `at`, `version` and `create` describe its last
+  // observed version, and `base` is the value that `changes` had at that version.
   private readonly changes: Int32Array;
   private readonly at: Int32Array;
   private readonly version: Int32Array;
   private readonly create: Int32Array;
   private readonly base: Int32Array;
-  /** The bounds of each key's segments. */
+  /** Per key: the first and last slot of each of its segments. */
   private readonly ends = new Lists();
   /** For each segment in `ends`: how many puts in it are unaccounted for (see `KeyFacts.quota`). */
   private readonly quotas = new Lists();
@@ -250,7 +262,10 @@ class Segments {
     return { start, from, to, quota: this.quotas.finish(keys).value };
   }
 
-  /** Counts the changes of a slot that may involve several keys. */
+  /**
+   * Counts a change for each key that this slot (revision) is known to have changed. Used unless a completed
+   * single-key write produced the slot.
+   */
   private count(slot: number, write: number): void {
     const { seen } = this;
     if (write >= 0) {
@@ -270,7 +285,10 @@ class Segments {
     else known.set(key, ordinal);
   }
 
-  /** How many times the key had changed up to this slot. -1 if the slot is not known to change it. */
+  /**
+   * Returns the number of known changes of the key up to and including `slot`. Returns -1 unless the key is
+   * known to have changed at `slot`.
+   */
   private ordinalAt(slot: number, key: number): number {
     const write = this.slots.owner[slot];
     if (write !== undefined && write >= 0 && this.plan.isPlain(write)) {

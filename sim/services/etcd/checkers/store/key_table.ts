@@ -1,4 +1,4 @@
-/** Interns a history's keys and leases as numbers, so that their state can be stored in columns. */
+/** Assigns numbers to a history's keys and leases, so that their state can be stored in typed arrays. */
 import { type ByteString, compareStrings } from '../../../../../core/base/bytes.ts';
 import { type LeaseId, noLease, toTheEnd } from '../history/etcd_history.ts';
 
@@ -27,7 +27,7 @@ export class KeyTable {
     return id;
   }
 
-  /** The key's number, or -1. */
+  /** Returns the key's number, or -1 if it has none. */
   find(key: string): number {
     return this.ids.get(key) ?? -1;
   }
@@ -53,12 +53,12 @@ export class KeyTable {
     return low;
   }
 
-  /** The index in `inOrder` after the last key of a range. */
+  /** Returns the index in `inOrder` just after the last key of a range that ends at `rangeEnd`. */
   upperBound(rangeEnd: string): number {
     return rangeEnd === toTheEnd ? this.inOrder().length : this.lowerBound(rangeEnd);
   }
 
-  /** Calls back with every known key of a range. */
+  /** Calls `visitor` with the number of each known key in a range. */
   visit(key: ByteString, rangeEnd: ByteString | undefined, visitor: (id: number) => void): void {
     if (rangeEnd === undefined || rangeEnd === '') {
       const id = this.find(key);
@@ -102,7 +102,7 @@ export class LeaseTable {
     return id;
   }
 
-  /** Returns the lease's number, or -1 for "no lease". Every lease id in the history has a number. */
+  /** Returns the lease's number. Returns -1 for "no lease" and for an id that has no number. */
   find(lease: LeaseId | undefined): number {
     return lease === undefined || lease === noLease ? -1 : (this.ids.get(lease) ?? -1);
   }
@@ -120,7 +120,7 @@ export class LeaseTable {
     return countBelow(this.grants[lease] ?? [], revision);
   }
 
-  /** Like `surelyGranted`, but also counts possible grants. */
+  /** Like `surelyGranted`, but also counts the grants whose outcome or revision is unknown. */
   possiblyGranted(lease: number, revision: number): number {
     return this.surelyGranted(lease, revision) + countBelow(this.maybe[lease] ?? [], revision);
   }

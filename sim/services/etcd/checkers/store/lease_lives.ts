@@ -39,7 +39,9 @@ export interface LeaseLife {
   readonly maybeRenewed: EtcdOperation[];
   /** Operations that found the lease gone. */
   readonly gone: EtcdOperation[];
-  /** Operations that found it alive, by attaching a key to it or reading one of its keys. */
+  /**
+   * Operations that proved that the lease existed, by attaching a key to it or by reading one of its keys.
+   */
   readonly alive: EtcdOperation[];
 }
 
@@ -96,7 +98,8 @@ function classify(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, LeaseLif
     else life?.ends.push(operation);
   } else if (input.kind === 'put' || input.kind === 'txn') {
     if (output?.kind === 'error') {
-      // One of the request's leases is gone. Which one is known only if it names a single lease.
+      // A "lease not found" error does not say which lease is gone, so use it only if the request names a
+      // single lease.
       const [lease, ...others] = new Set(leasesIn(input));
       if (output.error === 'leaseNotFound' && lease !== undefined && others.length === 0)
         lives.get(lease)?.gone.push(operation);
@@ -134,12 +137,15 @@ const membersMax = 9;
 const electionNs = 1000 * nsPerMs;
 /** If two quorum responses are at most this far apart, the leader counts as active between them. */
 const stallNs = electionNs;
-/** After leading for this long, a leader is assumed to have applied its log, even if no renewal proves it. */
+/**
+ * A leader that has been in office for this long is assumed to have applied its log, even if no lease renewal
+ * proves it.
+ */
 const lagNs = 5 * nsPerSecond;
 
 /**
- * The evidence in a history that one term had an active leader, from the time that is certain until the
- * term's last response.
+ * The evidence in a history that one Raft term had an active leader. It covers the time from `certainNs` to
+ * `lastNs`.
  */
 class Leadership {
   /** The times of a chain of quorum operations, each called after the previous one returned. */
@@ -168,9 +174,10 @@ class Leadership {
   /**
    * The time by which this term certainly had a leader.
    *
-   * One response with this term does not prove it: a member may have just learned the term from a candidate
-   * and put it on a response that an older leader produced. Each member can do that only once, so at least
-   * one of the first `membersMax + 1` responses comes from this term's leader.
+   * One response with this term does not prove it. A member may have just learned the term from a candidate,
+   * and put that term in a response that an older leader produced. In a sequence of non-overlapping calls
+   * each member can do that only once. So at least one of the first `membersMax + 1` responses comes from
+   * this term's leader.
    */
   get certainNs(): number {
     return this.returns[membersMax] ?? Infinity;
@@ -217,7 +224,7 @@ function firstFrom(sorted: readonly number[], from: number): number {
   return low;
 }
 
-/** The leaderships, by term. Empty if the responses carry no terms. */
+/** Collects the evidence of an active leader for each Raft term. Empty if the responses carry no terms. */
 function reignsOf(operations: readonly EtcdOperation[]): ReadonlyMap<number, Leadership> {
   const reigns = new Map<number, Leadership>();
   const completed = operations.flatMap((operation) => {
@@ -249,8 +256,8 @@ const revokeNs = 500 * nsPerMs + 3 * nsPerSecond + 500 * nsPerMs;
 const revokesAtOnce = 16;
 const revokesNs = 500 * nsPerMs;
 /**
- * If there are more leases than it can revoke per second, a new etcd leader spreads their expiries at three
- * quarters of that rate.
+ * etcd revokes at most 1,000 expired leases per second. If a new leader has more leases than that, it spreads
+ * out their expiries to 750 per second.
  */
 const revokesPerSecond = 1000;
 const spreadPerSecond = 750;
@@ -271,10 +278,12 @@ interface FoundAlive {
 }
 
 /**
- * Computes lease expiry deadlines. Only a leader expires leases, and a new leader extends each by its full
- * TTL plus an election timeout. A deadline therefore needs a leader whose lease timers certainly ran and that
- * could commit from then on. The TTL runs on its clock, and only time in which it was provably active counts
- * towards the revoke.
+ * Computes the time by which each lease must have expired.
+ *
+ * Only a leader expires leases, and a new leader extends each lease by its full TTL plus an election timeout.
+ * So a deadline exists only under a leader whose lease timers were certainly running. After the TTL, the
+ * leader gets a grace period to revoke the lease. Only time in which responses prove that it could commit
+ * counts towards that period.
  */
 export class LeaseDeadlines {
   /** The number of leases with a provable deadline: a leader was active for long enough after their TTL. */
@@ -321,7 +330,8 @@ export class LeaseDeadlines {
         heldNs = Math.max(heldNs, held.returnNs ?? Infinity);
       }
       const dueNs = this.dueNs(life, heldNs);
-      // Skip it if another renewal was called at the same time, which may be what kept the lease alive.
+      // Skip this operation if the lease was not yet due to expire. Also skip it if a renewal was called at
+      // the same instant, because that renewal may have kept the lease alive.
       const other = holds[next] === operation ? holds[next + 1] : holds[next];
       if (dueNs >= callNs || other?.callNs === callNs) continue;
       const workedNs = this.workedNs(reign, dueNs, callNs);

@@ -21,8 +21,9 @@ import type { Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /**
- * `grantOverKeys` is a grant at a revision that attached a key to the same lease. It is always a violation,
- * because ending the lease in between would have produced another revision.
+ * What an operation does to a lease. `grantOverKeys` is a grant whose response has the same revision as a put
+ * that attached a key to that lease. This is always a violation: the lease would have had to end between the
+ * put and the grant, and deleting the key would have produced another revision.
  */
 type LeaseInput = 'grant' | 'grantOverKeys' | 'end' | 'use';
 type LeaseOutput = 'done' | 'refused';
@@ -50,8 +51,8 @@ const [stepsMax, stepsEach] = [100_000, 20];
 
 export interface LeaseClash extends RealTimeClash {
   /**
-   * The search's guesses that contribute to the conflict, latest first. A guess assigns a write without a
-   * response to a revision. Different guesses may avoid the conflict.
+   * The checker's assumptions that contribute to the conflict, latest first. Each assumes that a write
+   * without a response produced a certain revision. Different assumptions may avoid the conflict.
    */
   readonly guesses: readonly Guess[];
 }
@@ -92,8 +93,8 @@ export function checkLeases(
 }
 
 /**
- * For each lease, the last read that returned one of its keys. The lease existed then, because ending it
- * deletes its keys.
+ * Returns, for each lease, the index of the last read that returned one of its keys. The lease existed at
+ * that time, because ending a lease deletes its keys.
  */
 function lastKeyReads(plan: PackedHistory): Map<LeaseId, number> {
   const { role, revision, callNs } = plan.columns;
@@ -140,8 +141,9 @@ function guessedClash(
 }
 
 /**
- * If the search assigned this revision to a revoke without a response, returns a completed revoke of the same
- * lease that reported this revision, because it explains the revision equally well. Otherwise returns null.
+ * `maker` is the operation that was assigned to the revision `slot`. If it is a revoke without a response,
+ * looks for a completed revoke of the same lease whose response has that revision, because it explains the
+ * revision equally well. Returns the completed revoke's index, or null.
  */
 function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: number): number | null {
   const { input, outcome } = plan.at(maker);
@@ -156,9 +158,9 @@ function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: nu
 }
 
 /**
- * Reassigns revisions among a lease's revokes without a response and its expiries, because the search picks
- * one of them arbitrarily. Each revision goes to the last-called operation that fits. The earlier ones remain
- * available to explain a lease that ended without keys, and so without a revision.
+ * A lease's expiry and its revokes without a response are interchangeable, so the store check assigns any of
+ * them to a revision. This function reassigns each such revision to the last-called operation that fits. The
+ * earlier operations remain available to explain a lease that ended without keys, and so without a revision.
  */
 function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number, number>): void {
   const ends = new Map<LeaseId, number[]>();
@@ -216,7 +218,8 @@ function leaseEventOf(
       outcome.output.lease_keep_alive.TTL > 0;
     const { ID } = input.lease_keep_alive;
     if (isRenewed) return [ID, 'use', 'done'];
-    // The leader serves renewals locally, and may not know of a later grant yet.
+    // A refused renewal is evidence only if the lease id was granted just once. The leader serves renewals
+    // locally, and may not know of a second grant yet.
     return lives.has(ID) ? [ID, 'use', 'refused'] : null;
   }
   const [lease, other] = input.kind === 'put' ? [input.put.lease] : isRefused ? leasesOf(input) : [];
@@ -241,8 +244,8 @@ class Places {
   }
 
   /**
-   * Whether the event is a put with this lease that got no response. Such a put proves that the lease existed
-   * only if the search guessed correctly that it took effect.
+   * Whether the event is a put with this lease that got no response. The checker only assumes that such a put
+   * took effect, so it is no proof that the lease existed.
    */
   isGuessedUse([i, input]: LeaseEvent): boolean {
     return input === 'use' && this.plan.at(i).outcome.status !== 'ok';
@@ -314,7 +317,10 @@ class Places {
   }
 }
 
-/** Finds the first operation to return that cannot be placed, and the operations that exclude it. */
+/**
+ * Describes why a lease's operations have no valid order. It blames the earliest-returning operation that
+ * makes the order impossible, and lists the operations that conflict with it.
+ */
 function clashOf(lease: LeaseId, operations: readonly LeaseOperation[]): RealTimeClash {
   const open = operations.filter(isOpen);
   const closed = operations.filter((each) => !isOpen(each));

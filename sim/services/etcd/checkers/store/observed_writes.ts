@@ -24,44 +24,54 @@ import type { PackedHistory, PastRead } from './packed_history.ts';
 import { Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** An observation of the change that produced an open slot. */
+/** What a read or watch event shows about the change at a revision that no response claims. */
 export interface ObservedWrite {
   readonly key: number;
   /** Null: the key was deleted. Undefined: it was put, but the value was not seen. */
   readonly value: ByteString | null | undefined;
-  /** The operation that observed it. -1 for a watcher. */
+  /** The index of the operation that observed the change, or -1 if a watch event showed it. */
   readonly seenBy: number;
 }
 
 /**
- * What the history's observations reveal about each slot and key. It is built only if some revision is
- * claimed by no response (an open slot). To save memory, a per-key list omits an entry unless an open slot
- * lies between it and the previous entry.
+ * What the history's reads, watch events and WALs reveal about each slot (revision) and key. It is built only
+ * if there is an open slot: a revision that no response claims. To save memory, the per-key lists keep only
+ * the first entry after each open slot.
  */
 export class ObservedWrites {
-  /** Per open slot: the observations of the change that produced it. */
+  /**
+   * For each revision that no response claims, by slot: what was observed about the change that produced it.
+   */
   readonly evidence = new Map<number, ObservedWrite[]>();
-  /** Per open slot: the formatted request that the members' WALs hold for it. */
+  /**
+   * For each revision that no response claims, by slot: the request that the members' WALs hold for it,
+   * formatted by `requestText`.
+   */
   readonly persisted = new Map<number, string>();
-  /** Per key: the slots at which a known write changed it. */
+  /** Per key: the slots (revisions) at which a completed write changed it. */
   readonly writes = new Lists();
-  /** Per key: the slots at which it was observed absent. */
+  /** Per key: the slots (revisions) at which it was observed to be absent. */
   readonly absent = new Lists();
-  /** Per key: the slots at which only its existence was observed. */
+  /**
+   * Per key: the slots (revisions) at which it was observed to exist, but its mod revision was not observed.
+   */
   readonly present = new Lists();
   /**
    * Per key: the slots at which a txn's compare of its mod revision failed. Each entry's `other` is the mod
    * revision that the compare expected.
    */
   readonly differs = new Lists();
-  /** Per slot: the key observed to be put there, or -1. */
+  /** Per slot (revision): the key that a read or compare shows to have been put at that slot, or -1. */
   readonly seenKey: Int32Array;
-  /** Per slot: the last slot through which that key is known to be unchanged. */
+  /** Per slot: the last slot through which the key in `seenKey` is known to be unchanged. */
   readonly seenUntil: Int32Array;
-  /** Per slot: that key's reported create revision and version, or 0. */
+  /** Per slot: the create revision and version of the key in `seenKey`, or 0 if no response reported them. */
   readonly seenCreate: Int32Array;
   readonly seenVersion: Int32Array;
-  /** The same data for further keys put at the same slot. */
+  /**
+   * The same data as in `seenUntil`, `seenCreate` and `seenVersion`, for further keys that were put at the
+   * same slot. Indexed by slot and then by key.
+   */
   readonly seenMore = new Map<number, Map<number, number>>();
   readonly moreVersions = new Map<number, Map<number, readonly [number, number]>>();
   /**
@@ -70,7 +80,7 @@ export class ObservedWrites {
    */
   readonly changedKeys = new Map<number, number[]>();
   readonly missing: MissingChanges;
-  // Per key: the last slot added to each list, or -1.
+  // Per key: the slot most recently added to `writes`, `absent` and `present`, or -1.
   private readonly lastWrite: Int32Array;
   private readonly lastAbsent: Int32Array;
   private readonly lastPresent: Int32Array;
@@ -113,7 +123,8 @@ export class ObservedWrites {
     }
     this.deduce();
     for (const lists of [this.writes, this.absent, this.present, this.differs]) lists.finish(keys);
-    // Reads of old revisions arrive out of order, and a create revision adds an entry for an earlier slot.
+    // Sort the lists. Reads of old revisions are added out of order, and an observed create revision adds an
+    // entry for an earlier slot.
     for (const lists of [this.writes, this.absent, this.present]) lists.putInOrder();
     this.missing.finish(plan, this.writes, this.absent);
   }
@@ -127,7 +138,10 @@ export class ObservedWrites {
     if (this.evidence.size === 0) return;
     const { plain, key: keyOf, value: valueOf, operand } = plan.columns;
     if (!plan.open.some((i) => plain[i] === Plain.swap)) return;
-    /** Per key: each value that a swap writes, with its only possible writer (-1 if there are several). */
+    /**
+     * Per key: maps each value that a compare-and-swap without a response would write to that swap's index,
+     * or to -1 if several operations would write the value.
+     */
     const writers = plan.table.keys.map(() => new Map<ByteString, number>());
     /** Keys put with ignore_value. Their observed value does not identify the writer. */
     const kept = new Set<number>();
@@ -174,8 +188,8 @@ export class ObservedWrites {
       for (let b = bucketStart[s] as number; b < end; b++) {
         const i = bucket[b] as number;
         const slot = (mod[i] as number) - initial;
-        // Skip a read that repeats a known observation, as most reads do. A read of a pair written at an open
-        // slot is always processed, because it may report a different value.
+        // Skip a read that repeats a known observation, as most reads do. But never skip a read whose mod
+        // revision is claimed by no response, because it may report a different value for that revision.
         const isKnown =
           plain[i] === Plain.get &&
           slot > 0 &&
@@ -315,7 +329,8 @@ export class ObservedWrites {
     if (i >= 0 && this.isPast(input, at)) return;
     for (const pair of output.kvs) this.sawPair(i, pair, at, made, known, input.keys_only === true);
     const isOne = isOneKey(input.range_end);
-    // In a writing txn, the txn itself may have deleted the key.
+    // If the read is part of a txn that writes (`made >= 0`), an empty result proves nothing about earlier
+    // slots, because the txn itself may have deleted the key.
     const isAbsent =
       output.kvs.length === 0 &&
       (output.count === 0 || (output.count === undefined && input.count_only !== true && !isFiltered(input)));
@@ -336,7 +351,8 @@ export class ObservedWrites {
   }
 
   /**
-   * Records that at slot `at` the key's last put was `slot`. `create` and `version` are 0 if not reported.
+   * Records that operation `i`, reading at slot (revision) `at`, saw the key as last put at `slot`. `create`
+   * and `version` are 0 if not reported.
    */
   private saw(
     i: number,
@@ -419,8 +435,8 @@ export class ObservedWrites {
   }
 
   /**
-   * Adds `slot` to the key's list in `lists`, unless no open slot lies between it and the key's previous
-   * entry. Only the first entry after each open slot is ever queried.
+   * Adds `slot` to the key's list in `lists`. It skips `slot` if responses claim every revision since the
+   * key's previous entry, because lookups need only the first entry after each unclaimed revision.
    */
   private note(lists: Lists, lastOf: Int32Array, key: number, slot: number): void {
     const last = lastOf[key] as number;
@@ -442,8 +458,9 @@ export interface MissingChange {
 }
 
 /**
- * Finds changes missing between a key's known state and its next observation. It must be fed in slot order.
- * Where versions are reported, the segments in key_facts.ts give more information.
+ * Infers changes that must have happened but that no response claims. For example, if a key was absent and is
+ * later observed to exist, it must have been put in between. Call the methods in slot (revision) order. Where
+ * responses report versions, `KeyFacts` derives more precise information.
  */
 class MissingChanges {
   readonly found: MissingChange[] = [];
@@ -452,12 +469,14 @@ class MissingChanges {
    * Per open slot (a revision that no response claims): the key that was observed to have been created there.
    */
   private readonly openCreates = new Map<number, number>();
-  // Per key: its last known state, the slot of that state, and the slot that put it (0 if unknown).
+  // Per key: `state` is its last known state, `at` is the slot at which that state was known, and `madeAt` is
+  // the slot of its last put (0 if unknown).
   private readonly state: Uint8Array;
   private readonly at: Int32Array;
   private readonly madeAt: Int32Array;
   /**
-   * Per slot that overwrote an existing key: the slot at which the key was last known to exist. Otherwise 0.
+   * Per slot: if its put is of a key that was last known to exist, the slot at which that was known.
+   * Otherwise 0.
    */
   private readonly presentBefore: Int32Array;
 
@@ -505,7 +524,7 @@ class MissingChanges {
     this.set(key, State.unknown, slot, 0);
   }
 
-  /** Records an observation that the slot created the key. */
+  /** Records that a response reported `slot` as the key's create revision. */
   created(key: number, slot: number): void {
     if (this.slots.isOpen(slot)) this.openCreates.set(slot, key);
     const before = this.presentBefore[slot] as number;
@@ -515,8 +534,9 @@ class MissingChanges {
   }
 
   /**
-   * Call once after the last slot. Adds the delete that must precede a key's re-creation at an open slot.
-   * `writes` and `absent` are the lists of `ObservedWrites`.
+   * Call once after the last slot. If an existing key was created again at a revision that no response
+   * claims, records that a delete must have come first. `writes` and `absent` are the lists of
+   * `ObservedWrites`.
    */
   finish(plan: PackedHistory, writes: Lists, absent: Lists): void {
     for (const [slot, key] of this.openCreates) {
@@ -528,7 +548,10 @@ class MissingChanges {
     }
   }
 
-  /** The last write of a key from a slot on, before the next open slot. */
+  /**
+   * Returns the slot of the key's last write, searching forwards from the write at `first`. The search stops
+   * at `end`, or at the first revision that no response claims.
+   */
   private lastWrite({ columns }: PackedHistory, key: number, first: number, end: number): number {
     let last = first;
     for (let slot = first + 1; slot < end && !this.slots.isOpen(slot); slot++)
@@ -547,7 +570,7 @@ class MissingChanges {
   }
 }
 
-/** The last slot of a key that is below a bound; -1 if there is none. */
+/** Returns the last slot in the key's list that is below `bound`, or -1 if there is none. */
 function lastBelow({ start, value }: Lists, key: number, bound: number): number {
   const first = start[key] as number;
   const at = lowerBound(value, bound, first, start[key + 1] as number);

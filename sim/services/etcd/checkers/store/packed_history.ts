@@ -34,8 +34,8 @@ import {
 import { KeyTable, LeaseTable } from './key_table.ts';
 
 /**
- * A history in columnar form. Plain operations keep only numbers and their value. The others keep their
- * object.
+ * A history stored in typed arrays (`Columns`). Simple single-key operations, called plain, are stored only
+ * as numbers and a value. All other operations also keep their object.
  */
 export class PackedHistory {
   readonly table = new KeyTable();
@@ -51,25 +51,34 @@ export class PackedHistory {
    * and compactions.
    */
   readonly unnumbered: number[] = [];
-  /** Writes of which only the effect is known (`addEffect`). */
+  /**
+   * The indexes of the writes that were added with `addEffect`. They are replayed, but their responses are
+   * not checked.
+   */
   readonly effects = new Set<number>();
   /** Reads of specific revisions. `finish` sorts them by revision. */
   readonly past: PastRead[] = [];
   /** Number of operations of role `write`. */
   writes = 0;
-  /** An operation whose response lacks a usable revision, or -1. */
+  /**
+   * The index of an operation whose response should carry a usable revision but does not, or -1. Such an
+   * operation makes the store check inapplicable.
+   */
   withoutRevision = -1;
   lastRevision = 0;
-  /** The operation that saw `lastRevision`; -1 for a watcher. */
+  /** The index of the operation whose response showed `lastRevision`, or -1 if a watch event showed it. */
   lastSeenBy = -1;
   /**
    * If true, renewals constrain the order: a lease lives for the TTL that a renewal returned, and is gone if
    * a renewal reports so.
    */
   readonly renewalsHold: boolean;
-  /** The leases to which `renewalsHold` applies: those granted once, with a known TTL. */
+  /**
+   * The leases whose renewals constrain the order: those granted once, with a known TTL. Empty unless
+   * `renewalsHold` is true.
+   */
   lives: ReadonlyMap<LeaseId, LeaseLife> = new Map();
-  /** Operations that keep their object: all that are not plain. */
+  /** By index: the operations that the columns cannot fully represent. */
   private readonly kept = new Map<number, EtcdOperation>();
   private expiries: EtcdOperation[] = [];
   private complete = false;
@@ -80,7 +89,8 @@ export class PackedHistory {
   }
 
   /**
-   * The number of operations. After `finish` it includes an open revoke for each lease that may have expired.
+   * The number of operations. After `finish` it includes each lease's possible expiry, modelled as a revoke
+   * without a response.
    */
   get count(): number {
     return this.columns.count;
@@ -142,14 +152,14 @@ export class PackedHistory {
     }
   }
 
-  /** Returns operation `i`, rebuilding it from the columns if it is plain. */
+  /** Returns operation `i`. A simple single-key operation is rebuilt from the columns. */
   at(i: number): EtcdOperation {
     return this.isPlain(i)
       ? plainOperation(this.columns, i, this.table.keys[this.columns.key[i] as number] as ByteString)
       : (this.kept.get(i) as EtcdOperation);
   }
 
-  /** The non-plain operations in order, with their indexes. */
+  /** The operations that are not simple single-key (plain) operations, in order, with their indexes. */
   keptOperations(): Iterable<readonly [number, EtcdOperation]> {
     return this.kept;
   }
@@ -277,7 +287,7 @@ function takenBranch(input: EtcdRequest, output: EtcdResponse): EtcdRequest {
 
 /** An observation of the store at a specific revision, which may be older than the response. */
 export interface PastRead {
-  /** The observing operation. -1 for a watcher. */
+  /** The index of the operation that made the read, or -1 if the read was derived from a watch. */
   readonly by: number;
   readonly revision: number;
   readonly request: RangeRequest;

@@ -31,7 +31,10 @@ export interface Clash {
   readonly text: StructuredMessage;
 }
 
-/** Checks read results against a store. A method that returns false stores the mismatch in `clash`. */
+/**
+ * Checks read results against the replayed store. When a method returns false, it has stored the mismatch in
+ * `clash`.
+ */
 export class Reads {
   clash: Clash | null = null;
   /** The revision of the store's current state. */
@@ -51,7 +54,9 @@ export class Reads {
     return false;
   }
 
-  /** Fast path for a plain get, using only its columns. */
+  /**
+   * Fast path that checks a simple single-key read directly from the columns, without building its object.
+   */
   plainGet(columns: Columns, i: number, key: number, revision: number): boolean {
     const { store } = this;
     this.revision = revision;
@@ -224,7 +229,8 @@ export class Reads {
           key: toText(pair.key),
         }),
       );
-    // This mismatch does not depend on the state.
+    // No state of the store could explain a value in a keys-only response, so `from` is Infinity: no revision
+    // is to blame.
     if (keysOnly && pair.value !== '')
       return this.fail(
         -1,
@@ -238,8 +244,8 @@ export class Reads {
       (!keysOnly && pair.value !== store.value[id])
     ) {
       const sure = store.lastSure[id] as number;
-      // If a write with a response had already overwritten the returned pair, no different choice for an
-      // unclaimed revision can fix the mismatch.
+      // If a completed write had already overwritten the returned pair, the read is stale whichever writes
+      // produced the earlier revisions. So no earlier revision is blamed.
       const isOld = pair.mod_revision !== undefined && pair.mod_revision < sure;
       return this.fail(id, isOld ? this.revision : sure, this.stateAt(name, id));
     }

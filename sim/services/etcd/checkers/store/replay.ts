@@ -61,8 +61,8 @@ export class Replay {
   private readonly table: KeyTable;
   private readonly leases: LeaseTable;
   /**
-   * The oldest past revision that the last `run` read, or Infinity. `runPast` checks the results of such
-   * reads.
+   * The lowest explicit revision that a range in the last `run` asked for, or Infinity. `runPast` checks the
+   * results of such reads.
    */
   oldestRead = Infinity;
   private revision = 0;
@@ -82,8 +82,9 @@ export class Replay {
   }
 
   /**
-   * Applies a request as the change at `revision`, or reads at that revision. Returns false and sets
-   * `reads.clash` if the response is wrong. `key` is the number of the request's key, or -1 to look it up.
+   * Applies a write as the change at `revision`, or checks a read at that revision. Returns false and sets
+   * `reads.clash` if the response is wrong. `sure` is false if the write got no response and is only assumed
+   * to have happened. `key` is the number of the request's key, or -1 to look it up.
    */
   run(
     request: EtcdRequest,
@@ -100,7 +101,9 @@ export class Replay {
     return this.step(request, response, key);
   }
 
-  /** Checks a read of this revision that was made at a later one. */
+  /**
+   * Checks a read that explicitly asked for `revision`. Call it while the replayed store is at that revision.
+   */
   runPast(request: RangeRequest, response: RangeResult, revision: number): boolean {
     this.reads.revision = revision;
     return this.reads.range(request, response, -1);
@@ -111,7 +114,10 @@ export class Replay {
     this.store.put(key, value, -1, revision, true);
   }
 
-  /** Fast path for a plain delete. Returns false, without details, if the response is wrong. */
+  /**
+   * Fast path for a simple single-key delete. If the response is wrong, returns false without describing the
+   * mismatch.
+   */
   runDelete(columns: Columns, i: number, key: number, revision: number): boolean {
     const exists = this.store.mod[key] !== 0;
     if (exists !== (columns.detail[i] === 1)) return false;
@@ -119,7 +125,10 @@ export class Replay {
     return true;
   }
 
-  /** Fast path for a plain swap. Returns false, without details, if the response is wrong. */
+  /**
+   * Fast path for a simple compare-and-swap of one key. If the response is wrong, returns false, possibly
+   * without describing the mismatch.
+   */
   runSwap(columns: Columns, i: number, key: number, revision: number): boolean {
     const isExpected = this.store.mod[key] === columns.operand[i];
     if (isExpected !== (columns.role[i] === Role.write)) return false;
@@ -193,7 +202,7 @@ export class Replay {
     return true;
   }
 
-  // --- changes
+  // --- Applying puts, deletes and lease revokes
 
   private put(request: PutRequest, result: PutResult | null, known: number): boolean {
     const { store } = this;
@@ -225,8 +234,8 @@ export class Replay {
     if (found !== undefined && !this.reads.previous(id, found)) return false;
     const keepsValue = request.ignore_value === true;
     const value = keepsValue ? (store.value[id] as ByteString) : (request.value ?? emptyByteString);
-    // With `ignore_value`, the value comes from the previous write, which the search may have guessed. So
-    // this put is not marked as certain.
+    // With `ignore_value`, the value comes from the key's previous write. That may be a write without a
+    // response, which is only assumed to have happened. So this put is not marked as certain.
     store.put(id, value, number, this.revision, this.sure && !keepsValue);
     this.changed = true;
     return true;
@@ -278,8 +287,8 @@ export class Replay {
     if (lease < 0 || !this.isAlive(lease)) return false;
     for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
     // If the lease id was granted several times, its earlier grants must have ended unobserved, so count them
-    // as ended too. A revoke that deletes no keys produces no revision, so it may precede the grants at the
-    // latest revision.
+    // as ended too. If this revoke deleted no keys, do not count grants at the latest revision: the revoke
+    // produced no revision, so it may have come before them.
     const before = leases.surelyGranted(lease, this.changed ? this.revision : this.revision - 1);
     store.end(lease, Math.max((store.ended[lease] as number) + 1, before));
     return true;
@@ -294,7 +303,7 @@ export class Replay {
     return found.sort((a, b) => compareStrings(table.keys[a] as string, table.keys[b] as string));
   }
 
-  // --- txns
+  // --- Evaluating txns
 
   private decide(txn: TxnRequest): void {
     const succeeded = txn.compare.every((compare) => this.compare(compare));

@@ -13,8 +13,9 @@ export class ReplayStore {
   /** Per key: the number of its lease in `LeaseTable`, or -1 for none. */
   readonly lease: Int32Array;
   /**
-   * Per key: the revision of its last change that certainly happened, as opposed to a change that the search
-   * guessed.
+   * Per key: the revision of its last change that certainly happened. This excludes writes without a
+   * response, which the checker only assumes to have happened while it searches for a valid order. When a
+   * read of the key mismatches, the checker reconsiders only its assumptions after this revision.
    */
   readonly lastSure: Int32Array;
   /**
@@ -26,8 +27,8 @@ export class ReplayStore {
   private readonly leaseNext: Int32Array;
   private readonly leasePrevious: Int32Array;
   /**
-   * The undo log. A row has six numbers: (key, mod, create, version, lease, lastSure) or (~lease, ended,
-   * ...).
+   * The undo log, with six numbers per row. A key's row holds its previous state: (key, mod, create, version,
+   * lease, lastSure). A lease's row uses only two numbers: (~lease, ended).
    */
   private log = new Int32Array(0);
   private logValues: ByteString[] = [];
@@ -62,7 +63,8 @@ export class ReplayStore {
   }
 
   /**
-   * Deletes a key, which must exist. `sure` is false if the search only guessed that this delete happened.
+   * Deletes a key, which must exist. `sure` is false if the delete got no response and the checker only
+   * assumes that it happened.
    */
   remove(key: number, revision: number, sure: boolean): void {
     if (this.logging) this.remember(key);
@@ -78,7 +80,7 @@ export class ReplayStore {
     return this.leaseHead[lease] !== -1;
   }
 
-  /** Some key of the lease, or -1. */
+  /** Returns the first key in the lease's unordered list of keys, or -1 if the lease has none. */
   firstKey(lease: number): number {
     return this.leaseHead[lease] as number;
   }
@@ -94,7 +96,7 @@ export class ReplayStore {
     this.ended[lease] = lives;
   }
 
-  // --- undoing
+  // --- Undoing changes when the checker backtracks
 
   /** Starts the undo log. `changes` is the expected number of changes. */
   keepLog(changes: number): void {
@@ -154,7 +156,7 @@ export class ReplayStore {
     this.logValues[this.logRows - 1] = emptyByteString;
   }
 
-  /** Appends a row and returns its offset. */
+  /** Appends a row to the undo log and returns its offset. */
   private append(): number {
     const base = this.logRows++ * 6;
     if (base + 6 > this.log.length) {
@@ -165,7 +167,7 @@ export class ReplayStore {
     return base;
   }
 
-  // --- keys of a lease, doubly linked
+  // --- Keeping each lease's keys in a doubly linked list
 
   private attach(key: number, lease: number): void {
     const old = this.lease[key] as number;

@@ -1,7 +1,7 @@
 /**
- * Plans at which open slots (revisions that no response claims) the search should make the changes that later
- * reads require. The plan only decides what the search tries first. A poor plan makes the search longer but
- * never changes the verdict.
+ * Later reads can prove that a key changed at one of several revisions that no response claims (open slots).
+ * This file plans an open slot for each such change. The plan only decides what the checker's backtracking
+ * search (search.ts) tries first. A poor plan makes the search longer but never changes the verdict.
  */
 import { addTo, type Candidate, type Candidates } from './candidates.ts';
 import type { KeyFacts } from './key_facts.ts';
@@ -15,7 +15,7 @@ import type { Slots } from './slots.ts';
  */
 const visitsPerSlot = 64;
 
-/** The writes without a response that can change one key. The plan uses each of them at most once. */
+/** The writes without a response that can change one key. `Schedule` uses each of them at most once. */
 class Makers {
   puts: readonly number[] = [];
   deletes: readonly number[] = [];
@@ -26,8 +26,8 @@ class Makers {
    */
   readonly guesses: number[] = [];
   /**
-   * The last slot at which the write that `next` last picked can take effect. It is finite for a
-   * compare-and-swap, which fails once its key has changed.
+   * The last slot (revision) at which the write most recently picked by `next()` can take effect. It is
+   * finite only for a compare-and-swap, which fails once its key has changed.
    */
   highest = Infinity;
   private putsUsed = 0;
@@ -51,8 +51,9 @@ class Makers {
 }
 
 /**
- * Assigns required changes to open slots by bipartite matching. Earliest deadline first is not enough,
- * because a key is often known to be unchanged in the middle of a change's window.
+ * Assigns each change that later reads require to a revision that no response claims (an open slot), by
+ * bipartite matching. Assigning by earliest deadline is not enough, because a change's possible slots often
+ * have gaps in which the key is known to be unchanged.
  */
 export class Schedule {
   private readonly candidates: Candidates;
@@ -76,7 +77,10 @@ export class Schedule {
    */
   private readonly start: Int32Array;
   private readonly planned: Int32Array;
-  /** Per key: maps the deadline of a missing change to its planned slot. */
+  /**
+   * Per key: for each change in `facts.missing`, maps the last slot at which it can happen to the slot
+   * planned for it.
+   */
   private readonly plannedBefore = new Map<number, Map<number, number>>();
   /**
    * Per slot: `key + 1` if a compare-and-swap without a response expects that key to have been put at this
@@ -107,17 +111,23 @@ export class Schedule {
     return at < (this.start[segment + 1] as number) ? (this.planned[at] as number) : 0;
   }
 
-  /** Whether the key should change at exactly this slot and not sooner. */
+  /**
+   * Whether a compare-and-swap without a response expects the key to have been put at exactly this slot
+   * (revision), and later reads require such a put.
+   */
   isExpected(key: number, slot: number): boolean {
     return this.expected[slot] === key + 1;
   }
 
-  /** The planned slot for a key's change that is due by slot `to`. */
+  /**
+   * Returns the slot (revision) planned for the key's change that must happen by slot `to`. Returns `to` if
+   * none is planned.
+   */
   slotBefore(key: number, to: number): number {
     return this.plannedBefore.get(key)?.get(to) ?? to;
   }
 
-  // --- required changes and their possible slots
+  // --- Collecting the changes that later reads require, and the slots at which each can happen
 
   private collect(): void {
     const { facts } = this;
@@ -134,8 +144,9 @@ export class Schedule {
     missing.sort((a, b) => (facts.missing[a] as MissingChange).to - (facts.missing[b] as MissingChange).to);
     let next = 0;
     /**
-     * Adds the key's missing changes that must happen by `slot`. Returns how many of them are already counted
-     * among the puts that the segment's versions imply (its quota).
+     * Adds to the matching the key's entries of `facts.missing` that must happen by `slot`. Returns how many
+     * of them lie within `segment`, so that the caller does not count them again among the puts that the
+     * segment's versions imply.
      */
     const addMissing = (slot: number, segment: number): number => {
       let counted = 0;
@@ -201,8 +212,8 @@ export class Schedule {
   }
 
   /**
-   * Tells the matching where the next changes may go: the unobserved open slots in (from, to], except those
-   * at which the key is known to be unchanged.
+   * Tells the matching which slots are allowed for the changes that are added next: the entries of `hidden`
+   * in (from, to], except those at which the key is known to be unchanged.
    */
   private stretches({ key, from, to }: MissingChange): void {
     const { facts, matching } = this;
@@ -222,7 +233,10 @@ export class Schedule {
     return this.hiddenBefore[this.slots.openBelowOrAt(slot - 1)] as number;
   }
 
-  /** Whether a missing change was observed directly. */
+  /**
+   * Whether a read has already identified an unclaimed revision in (from, to] at which the key was put, so
+   * that the change needs no planning.
+   */
   private isSeen({ key, from, to }: MissingChange): boolean {
     const { start, value: calmFrom } = this.facts.calm;
     const end = start[key + 1] as number;
@@ -233,7 +247,7 @@ export class Schedule {
     return false;
   }
 
-  // --- results
+  // --- Reading the plan from the finished matching
 
   private bySegment(): Int32Array {
     const { start, cause, hidden } = this;
@@ -265,19 +279,19 @@ export class Schedule {
 }
 
 /**
- * Counts each key's spare puts: unconditional puts without a response that are left over if such puts make
- * all of the key's later required changes. A put is available from the first revision that its call time
- * allows.
+ * Counts each key's spare puts. Of a key's unconditional puts without a response, some must be reserved for
+ * changes that later reads require, and the rest are spare. A put is available from the first revision that
+ * its call time allows.
  */
 export class Supply {
   /**
-   * Per key: the slots at which an open put is planned or observed. `other` is the minimum, from that slot
-   * on, of available puts minus needed puts.
+   * Per key: the slots (revisions) at which a put without a response is needed, because it is planned or was
+   * observed there. Each entry's `other` is the number of spare puts from that slot on.
    */
   private readonly demands = new Lists();
-  /** Per key: the index of its class of blind puts, or -1. */
+  /** Per key: the index in `Candidates.classes` of its unconditional puts without a response, or -1. */
   private readonly classOf: Int32Array;
-  /** Per key: how many of its blind puts are never needed. */
+  /** Per key: how many of its unconditional puts are left after all entries in `demands` are met. */
   private readonly unneeded: Int32Array;
   private readonly next: Cursor;
 
@@ -307,8 +321,8 @@ export class Supply {
 
   /**
    * Returns how many unconditional puts of the key are spare from `slot` on. A negative result means that
-   * other operations must make some required changes. `extra` counts, per class, the puts that the search has
-   * used where none was required.
+   * other operations must make some required changes. `extra` counts, per class of interchangeable writes,
+   * the puts already assigned to revisions at which none was required.
    */
   spare(key: number, slot: number, extra: Int32Array): number {
     const number = this.classOf[key] as number;
@@ -348,7 +362,8 @@ export class Matching {
   readonly jobAt: Int32Array;
   /** Per job: its place, -1 for none. */
   readonly placeOf: number[] = [];
-  // Ranges [low, high) of places. A job has the ranges `first` up to `end`, clipped to [lowest, limit).
+  // `low` and `high` list ranges [low, high) of places. Each job may use the ranges with indexes from its
+  // `first` up to its `end`, clipped to its [lowest, limit).
   private readonly low: number[] = [];
   private readonly high: number[] = [];
   private readonly first: number[] = [];
@@ -365,7 +380,8 @@ export class Matching {
   private visitsLeft: number;
 
   /**
-   * `looksPerPlace` limits the visits to taken places. Beyond it, jobs without a free place stay unmatched.
+   * The search for augmenting paths may make `looksPerPlace * places` visits to taken places in total. After
+   * that, a job without a free place stays unmatched.
    */
   constructor(places: number, looksPerPlace: number) {
     this.jobAt = new Int32Array(places).fill(-1);
@@ -376,7 +392,10 @@ export class Matching {
     this.visitsLeft = looksPerPlace * places;
   }
 
-  /** Starts a new set of ranges, which the jobs added next share. */
+  /**
+   * Starts a new set of allowed ranges. Add ranges to it with `stretch`, then call `add` for each job that
+   * may use them.
+   */
   begin(): void {
     this.firstStretch = this.low.length;
   }
@@ -478,8 +497,8 @@ export class Matching {
   }
 
   /**
-   * Applies an augmenting path. The job `last` moves to the free place, and each earlier job on the path
-   * takes the place that the next job has just left.
+   * Applies an augmenting path. The job `last` moves to the free place. Then each earlier job on the path,
+   * back to `first`, takes the place that was just vacated.
    */
   private move(last: number, free: number, first: number): void {
     let [job, to] = [last, free];

@@ -35,7 +35,10 @@ interface StoreClash {
   readonly key: ByteString | null;
 }
 
-/** The search's assumption that `operation`, a write without a response, produced the revision `slot`. */
+/**
+ * An assumption, made while searching for a valid order, that `operation` (a write without a response)
+ * produced the revision `slot`.
+ */
 export interface Guess {
   readonly operation: number;
   readonly slot: number;
@@ -45,7 +48,10 @@ export interface StoreSearchResult {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
   readonly clash: StoreClash | null;
   readonly steps: number;
-  /** Per slot, the operation that produced it. Valid only if linearizable. */
+  /**
+   * Per slot (revision): the index of the operation that produced it. Valid only if the verdict is
+   * `linearizable`.
+   */
   readonly makers: Int32Array;
   /**
    * If no write can have produced the revision in `clash`, the candidates that were tried. Each is an
@@ -55,9 +61,10 @@ export interface StoreSearchResult {
 }
 
 /**
- * Replays the revisions in order and tries the candidates at each open slot. On a mismatch it jumps back to
- * the latest slot that can be responsible (conflict-directed backjumping, Prosser 1993). A mismatch that no
- * open slot can be responsible for is a violation.
+ * Searches for a valid order by backtracking. It replays the revisions in order. At each revision that no
+ * response claims (an open slot), it tries the writes that got no response. On a mismatch it jumps back to
+ * the latest open slot that can be responsible (conflict-directed backjumping, Prosser 1993). A mismatch that
+ * no open slot can be responsible for is a violation.
  */
 export class StoreSearch {
   private readonly plan: PackedHistory;
@@ -80,7 +87,10 @@ export class StoreSearch {
   private readonly lists: (readonly number[] | null)[];
   private readonly position: Int32Array;
   private readonly marks: Int32Array;
-  /** 1 if the slot was filled by a sampled candidate instead of the first in its list. */
+  /**
+   * 1 if the slot's write was picked from a sample of keys (`CandidateOrder.isGuess`), and so may not be the
+   * first entry in `lists`.
+   */
   private readonly guessed: Uint8Array;
   private readonly blamed: (Blame | null)[];
   /**
@@ -88,9 +98,15 @@ export class StoreSearch {
    * fail.
    */
   private readonly refuted: (number[] | null)[];
-  /** Per operation: index of the open slot that it fills, or -1. */
+  /**
+   * Per operation: the index in `slots.open` of the revision that it is currently assumed to have produced,
+   * or -1.
+   */
   private readonly fills: Int32Array;
-  /** Per class of interchangeable writes: the index of the first one that the search has not used. */
+  /**
+   * Per class of interchangeable writes: the index of its first write that has not been assigned to a
+   * revision yet.
+   */
   readonly firstFree: Int32Array;
   /**
    * Per operation: the index of its class of interchangeable writes, and its position in that class. -1 if it
@@ -99,13 +115,13 @@ export class StoreSearch {
   private readonly classOf: Int32Array;
   private readonly placeInClass: Int32Array;
   /**
-   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes the
-   * search has placed in it.
+   * Per segment (the revisions between two observed versions of a key, see `KeyFacts`): how many changes of
+   * the key have been assigned to revisions in that segment.
    */
   readonly spent: Int32Array;
   /**
-   * Per class of interchangeable writes: how many the search has used where no observed key version required
-   * a change.
+   * Per class of interchangeable writes: how many of its writes have been assigned to revisions beyond the
+   * writes that the key's observed version numbers require.
    */
   readonly extra: Int32Array;
 
@@ -193,8 +209,8 @@ export class StoreSearch {
   }
 
   /**
-   * Checks a completed range delete against the watch events. The keys that it removed depend on earlier open
-   * slots.
+   * Checks that the keys that a completed range delete or txn deleted in the replay match the watch events.
+   * Which keys existed depends on the writes chosen for earlier revisions, so a mismatch causes backtracking.
    */
   private checkWatchedDeletes(slot: number, mark: number): WrongResponse | null {
     const { watched, plan, slots, store } = this;
@@ -211,8 +227,9 @@ export class StoreSearch {
   }
 
   /**
-   * Abandons the candidate at open slot `index` after a conflict, and remembers which other slots the
-   * conflict involved. The caller must already have rolled the store back to before the slot.
+   * Abandons the write chosen for the revision `slots.open[index]` after a conflict, and remembers which
+   * other revisions the conflict involved. The caller must already have rolled the store back to before that
+   * revision.
    */
   private leave(index: number, blame: Blame): void {
     const { plan, slots, candidates } = this;
@@ -241,7 +258,7 @@ export class StoreSearch {
     };
   }
 
-  // --- open slots
+  // --- Choosing a write for each revision that no response claims (an open slot)
 
   /**
    * Tries the remaining candidate writes at an open slot. Returns null if one fits. Otherwise returns the
@@ -281,7 +298,10 @@ export class StoreSearch {
     return (this.blamed[index] ??= new Blame());
   }
 
-  /** Whether a candidate fails to change a key that is known to need changing here. */
+  /**
+   * Whether earlier conflicts rule out this candidate write, because it does not touch a key that must change
+   * at this revision (see `refuted`).
+   */
   private isRefuted(entry: number, index: number): boolean {
     const { candidates } = this;
     const keys = this.refuted[index];
@@ -331,7 +351,10 @@ export class StoreSearch {
     return false;
   }
 
-  /** A txn that reads a compacted revision fails and has no effect. */
+  /**
+   * Whether the txn that was just replayed can have read the old revisions that it asked for. If one of them
+   * was already compacted, the txn would have failed without effect.
+   */
   private couldReadPast(operation: number, slot: number): boolean {
     const { oldestRead } = this.replay;
     return oldestRead === Infinity || this.compactions.allow(operation, slot, oldestRead);
@@ -353,8 +376,8 @@ export class StoreSearch {
   }
 
   /**
-   * Whether the operation would change some key more often than the key's observed versions allow, given the
-   * changes that the search has already placed at other slots.
+   * Whether the operation would change some key more often than the key's observed versions allow, counting
+   * the changes already assigned to other revisions.
    */
   private isSpent(operation: number, slot: number, index: number): boolean {
     const candidates = this.candidates as CandidateOrder['candidates'];
@@ -383,8 +406,8 @@ export class StoreSearch {
   }
 
   /**
-   * Returns an unused write of class `number` that can have produced `slot`. If there is none, returns -1 and
-   * adds the slots that use the class's writes to this slot's conflict set.
+   * Returns an unused write from the class of interchangeable writes `number` that can have produced `slot`.
+   * If there is none, returns -1 and blames the earlier slots that have used up the class's writes.
    */
   private freeMember(number: number, slot: number, index: number): number {
     const { candidates, fills } = this;
@@ -428,8 +451,8 @@ export class StoreSearch {
   }
 
   /**
-   * Adds to `blame` the open slots that may have changed the key, among those after revision `from` and with
-   * an index below `end`.
+   * Adds to `blame` each unclaimed revision after revision `from` at which the key may have changed. Only
+   * entries of `slots.open` with an index below `end` are considered. A `key` of -1 means any key.
    */
   private blameBetween(key: number, from: number, end: number, blame: Blame): void {
     const { slots, candidates } = this;
@@ -439,7 +462,10 @@ export class StoreSearch {
       blame.add(index, key);
   }
 
-  /** Returns the open slots that can be responsible for a mismatch, or null if there is no mismatch. */
+  /**
+   * Records a mismatch and returns the unclaimed revisions (open slots) whose chosen writes may have caused
+   * it. Returns null if `wrong` is null.
+   */
   private blameOf(wrong: WrongResponse | null): Blame | null {
     if (wrong === null) return null;
     this.steps++;
@@ -468,9 +494,10 @@ export class StoreSearch {
 const anyKey = -1;
 
 /**
- * A conflict set for backjumping: the indexes of the open slots whose choices contribute to a conflict. If
- * the conflict is about a single key, that key is stored with the slot. Choosing another write for the slot
- * can then help only if the old or the new write changes that key.
+ * A conflict set for backjumping. It holds the indexes of the open slots (revisions that no response claims)
+ * whose chosen writes contribute to a conflict. If the conflict is about a single key, that key is stored
+ * with the slot. Choosing another write for the slot can then help only if the old or the new write changes
+ * that key.
  */
 class Blame {
   private readonly keys = new Map<number, number>();
@@ -505,7 +532,7 @@ class Blame {
 interface WrongResponse extends Clash {
   /** The index of the operation with the wrong response, or -1 if the mismatch is in a watch event. */
   readonly operation: number;
-  /** The slot whose state it was compared with. */
+  /** The slot (revision) whose state the response was compared with. */
   readonly slot: number;
 }
 
@@ -536,8 +563,8 @@ class ResponseChecker {
   }
 
   /**
-   * Checks the operations that observed a slot's state, including later reads of that revision. `maker`
-   * produced the slot.
+   * Checks the responses of the operations that observed the store at this slot (revision), including later
+   * reads that explicitly asked for it. `maker` is the operation that produced the slot.
    */
   observe(slot: number, maker: number): WrongResponse | null {
     const { slots, plan, replay, store } = this;
@@ -590,7 +617,10 @@ class ResponseChecker {
     return null;
   }
 
-  /** Rewinds to a slot when the search backtracks. */
+  /**
+   * Rewinds the position in `past` to `slot` when the checker backtracks, so that those reads are checked
+   * again.
+   */
   goBack(slot: number): void {
     const { past } = this;
     const revision = slot + this.slots.initial;

@@ -1,7 +1,8 @@
-/** Sorted lists of slots per key, stored in typed arrays, and cursors over them. */
+/** Sorted lists of slots (revisions) per key, stored in typed arrays, and cursors over them. */
 /**
- * Many lists of (value, other) pairs, usually slots per key. Entries may be added to the lists in any order.
- * Typed arrays keep millions of entries off the GC heap.
+ * A set of numbered lists. Each entry is a pair of integers, `value` and `other`. Usually there is one list
+ * per key, and `value` is a slot (revision). Calls of `add` for different lists may be interleaved. Typed
+ * arrays keep millions of entries off the GC heap.
  */
 export class Lists {
   /** After `finish`, list k occupies the indexes `start[k]` up to `start[k + 1]`. */
@@ -65,8 +66,8 @@ export class Lists {
 }
 
 /**
- * Looks up slots in per-key lists. Queries mostly increase, so moving one cursor per key is cheaper than a
- * binary search.
+ * Looks up slots (revisions) in sorted per-key lists. Each lookup is usually just after the previous one, so
+ * moving one cursor per key is cheaper than a binary search.
  */
 export class Cursor {
   private readonly lists: Lists;

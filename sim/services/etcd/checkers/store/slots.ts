@@ -6,7 +6,7 @@ import type { EtcdOperation } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
 import type { PackedHistory } from './packed_history.ts';
 
-/** `a` had returned before `b` was called. */
+/** Whether `a` received its response before `b` was called. False if `a` failed or its outcome is unknown. */
 export function returnedBefore(a: EtcdOperation, b: EtcdOperation): boolean {
   const { returnNs } = a;
   if (returnNs === null || a.outcome.status !== 'ok') return false;
@@ -27,15 +27,17 @@ export interface PairClash {
 }
 
 /**
- * Each revision has a slot with the write that produced it, and a bucket with the operations that observed
- * the resulting state. Slots count from the initial revision: slot 0 has no write, and bucket 0 observed the
- * empty store.
+ * A history indexed by slot. A slot is a revision, counted from the initial revision. For each slot, `owner`
+ * holds the write that produced it, and `bucket` holds the operations that observed the resulting state. Slot
+ * 0 is the empty store and has no write. A slot is open if no response claims it.
  */
 export class Slots {
   readonly initial: number;
   /** The number of the last slot, which is that of the highest observed revision. */
   readonly count: number;
-  /** The operation that produced each slot, or -1 for an open slot. */
+  /**
+   * Per slot (revision): the index of the completed write that produced it, or -1 if no response claims it.
+   */
   readonly owner: Int32Array;
   /**
    * The operations that observed each slot's state, grouped by slot. Those of slot s are at the indexes from
@@ -44,7 +46,7 @@ export class Slots {
   readonly bucket: Int32Array;
   readonly bucketStart: Int32Array;
   readonly open: readonly number[];
-  /** Per slot: how many open slots there are below it. */
+  /** Per slot (revision): how many lower slots are claimed by no response. */
   private readonly openBelow: Int32Array;
   clash: PairClash | null = null;
   private readonly plan: PackedHistory;
@@ -141,7 +143,8 @@ export class Slots {
       let next = latest;
       for (let at = bucketStart[s] as number; at < end; at++) {
         const i = bucket[at] as number;
-        // A stale read may return an old revision, but not a future one.
+        // Every read, even a serializable (stale) one, must not return before the writes that it saw were
+        // called. But a stale read does not constrain later operations.
         if (latest >= 0 && this.ended(i, latest)) return this.outOfTime(i, latest);
         if (role[i] !== Role.stale && (next < 0 || this.calledLater(i, next))) next = i;
       }
@@ -158,7 +161,7 @@ export class Slots {
     return slot > 0 && slot <= this.count && this.owner[slot] === -1;
   }
 
-  /** Whether there is an open slot in [from, to]. */
+  /** Whether some slot in [from, to] is claimed by no response. */
   openBetween(from: number, to: number): boolean {
     const { openBelow, count } = this;
     const low = Math.max(0, from);
@@ -175,8 +178,8 @@ export class Slots {
   }
 
   /**
-   * Whether an operation can have produced a slot: nothing ordered after the slot had returned before its
-   * call.
+   * Whether the operation's call time allows it to have produced this slot (revision). It does unless an
+   * operation ordered after the slot had already returned.
    */
   fits(operation: number, slot: number): boolean {
     this.firstReturnAfter ??= this.firstReturnsAfter();
@@ -256,7 +259,7 @@ export class Slots {
     return first;
   }
 
-  /** Whether `a` returned before `b`. True if `b` is -1. */
+  /** Whether operation `a` returned before operation `b` returned. True if `b` is -1. */
   private returnedFirst(a: number, b: number): boolean {
     if (b === -1) return true;
     const { returnNs, returnSequence } = this.plan.columns;

@@ -1,15 +1,16 @@
 /**
  * Uses watch events as constraints on the order that the store check searches for.
  *
- * With open writes, several orders may explain all responses. Watches are checked against just one of them,
- * so it must also explain the watch events if any order does:
+ * If some writes got no response, several orders may explain all responses. Watches are checked against just
+ * one of these orders. So the store check must pick an order that also explains the watch events, if there is
+ * one. Below, "open" marks revisions and writes without a response, and `w..y` is a watch:
  *
  *     revision   2           3        4        5
  *     maker      put(x, 1)   (open)   (open)   put(x, 5)   <- open: put(w), delete(w), two put(y)
  *     w..y       put(x, 1)                     put(x, 5)   <- no event for w, so y was put twice
  *
- * A replay is checked in two ways: which keys each revision changed and in which order (`agree`), and the
- * pairs in the events (`reads`).
+ * A replay is checked in two ways. `agree` checks which keys each revision changed, and in which order.
+ * `reads` supplies the key-value pairs in the events.
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import {

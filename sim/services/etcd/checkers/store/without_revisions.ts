@@ -33,8 +33,8 @@ import { KeyTable } from './key_table.ts';
 import { msg } from '../../../../base/message.ts';
 
 /**
- * Checks a history without revisions. Keys that some operation touches together form one partition. Returns
- * null if a request cannot be checked by values alone.
+ * Checks a history without revisions. Keys are split into groups that no operation spans, and each group is
+ * checked separately. Returns null if some operation cannot be checked by values alone.
  */
 export function checkWholeStore(
   history: readonly EtcdOperation[],
@@ -58,7 +58,10 @@ export function checkWholeStore(
   return checkAgainstModel(timed, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
 }
 
-/** Maps each request to its partition. Partitions have disjoint keys and are named after them. */
+/**
+ * Maps each request to the name of its group of keys. Keys that one operation touches together are in the
+ * same group. A group's name is the list of its keys.
+ */
 function partsByTouch(history: readonly EtcdOperation[]): Map<EtcdRequest, string> {
   const table = new KeyTable();
   for (const { input, outcome } of history) {
@@ -149,7 +152,8 @@ const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
   step(state, input, output) {
     if (output !== undefined && output.kind !== input.kind) return impossible;
     const next = apply(state, input, output ?? null, state);
-    // With an unknown outcome, a request that changes nothing is equivalent to one that was never applied.
+    // If a request without a response would change nothing, reject this step: the check covers that case by
+    // leaving the request out.
     return next === null || (output === undefined && next === state) ? impossible : next;
   },
   key: (state) => JSON.stringify([...state].map(([key, { value, version }]) => [key, value, version])),
@@ -164,8 +168,8 @@ const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
 };
 
 /**
- * Returns the state after a request, or null if the response is wrong. Compares are evaluated against
- * `before`.
+ * Returns the state after a request, or null if the response is wrong. `before` is the state at the start of
+ * the outermost txn, against which all compares are evaluated.
  */
 function apply(
   state: StoreState,

@@ -3,12 +3,13 @@
  * outcomes.
  *
  * An event at an index that no response claims comes from an operation without a response, or from an expiry.
- * If only one operation can have caused it, that operation's outcome becomes known, which narrows the search:
+ * If only one operation can have caused it, that operation's outcome becomes known, which leaves fewer orders
+ * for the linearizability check to try:
  *
  *     client 1    set(/a, "1"): no response
  *     a watcher   received set(/a, "1") of index 7      <- so the set took effect, at index 7
  *
- * If no operation can have caused it, the event is a violation.
+ * If no operation can have caused the event, it is a violation.
  */
 import { nsPerSecond } from '../../../../../core/limits.ts';
 import type { TimeText } from '../../../../checkers/linearizability/report.ts';
@@ -61,7 +62,7 @@ export function settle(
   };
 }
 
-// --- operations without a response
+// --- Attributing watch events to operations without a response
 
 /**
  * For each store index that only a watch event reports, finds the operations without a response that can have
@@ -143,7 +144,8 @@ function withEvidence(
   const event = own?.operation === operation ? (own.watched?.event ?? null) : null;
   if (event === null) return operation;
   const output = { ...outcome.output, prevNode: outcome.output.prevNode ?? event.prevNode ?? null };
-  // The event proves that the operation had taken effect by then.
+  // If the watch event arrived before the response, use the event's time as the return time, because the
+  // operation had taken effect by then.
   const isSooner =
     operation.returnNs !== null && event.atNs < operation.returnNs && event.atNs >= operation.callNs;
   return { ...operation, ...(isSooner ? { returnNs: event.atNs } : {}), outcome: { status: 'ok', output } };
@@ -159,10 +161,11 @@ function toResponseNode({ key, value, dir, createdIndex, modifiedIndex }: V2Node
   };
 }
 
-// --- expiries
+// --- Checking expiry events
 
 /**
- * Returns the operation that set the expired node's TTL, a violation, or null if the operation is unknown.
+ * Checks an expiry event. Returns a violation if the node had no TTL or expired too early. Otherwise returns
+ * the operation that set the TTL, or null if that operation is unknown.
  */
 function expiry(
   change: KnownChange,
@@ -175,7 +178,8 @@ function expiry(
   const { prevNode } = watched.event;
   const endNs = ({ callNs, input: { ttl } }: V2Operation): number =>
     ttl === undefined ? Infinity : callNs + ttl * nsPerSecond - clockErrorNs;
-  // A directory keeps its index when its TTL changes.
+  // The modified index identifies the operation that set the TTL. That does not work for a directory, which
+  // keeps its index when its TTL changes.
   const index = prevNode?.dir === true ? undefined : prevNode?.modifiedIndex;
   const giver = index === undefined ? undefined : (changes.at(index)?.operation ?? owners.get(index));
   if (giver === undefined) {
@@ -261,11 +265,11 @@ export interface KnownChange {
   readonly node: V2NodeView;
   /** The node before the change. Null if there was none, and undefined if it is unknown. */
   readonly prevNode: V2NodeView | null | undefined;
-  /** True if it only extended the node's TTL. Watchers are not notified of that. */
+  /** True if the change only extended the node's TTL. Watchers are not notified of such a change. */
   readonly isRefresh: boolean;
   /** The completed operation that made the change. Null if only watch events report it. */
   readonly operation: V2Operation | null;
-  /** The earliest watch event that reported it. */
+  /** The earliest watch event that reported the change, or null if none did. */
   readonly watched: WatchedEvent | null;
 }
 
@@ -289,7 +293,7 @@ export class KnownChanges {
     return this.indexes.map((index) => this.byIndex.get(index) as KnownChange);
   }
 
-  /** The first change in [from, to] that satisfies `wanted`, or null. */
+  /** Returns the first change with an index in [from, to] that satisfies `wanted`, or null. */
   first(from: number, to: number, wanted: (change: KnownChange) => boolean): KnownChange | null {
     let [low, high] = [0, this.indexes.length];
     while (low < high) {
@@ -305,8 +309,8 @@ export class KnownChanges {
   }
 
   /**
-   * Whether the node certainly existed just before an index: a change wrote it, and all changes since are
-   * known.
+   * Whether the node certainly existed just before `index`. That requires a known write of the node, and that
+   * every change since that write is known and did not remove the node.
    */
   existedBefore(key: string, index: number): boolean {
     for (let at = index - 1; at > 0; at--) {

@@ -71,8 +71,9 @@ function isNameless({ input, outcome }: V2Operation): boolean {
 }
 
 /**
- * Returns the operation and, if it sets a TTL, a synthetic `expire` operation that is called when the TTL
- * elapses.
+ * Prepares an operation for the linearizability check. If it sets a TTL, the result also contains a synthetic
+ * `expire` operation that is called when the TTL elapses. A stale read is moved to the start of the history,
+ * so that it may observe any earlier state.
  */
 function withExpiry(
   operation: V2Operation,
@@ -101,7 +102,10 @@ function withExpiry(
 
 const neverSeen = { returnNs: null, returnSequence: null, outcome: { status: 'unknown' } } as const;
 
-/** A watch event proves that the node had expired by the time it arrived. */
+/**
+ * Returns the outcome of an `expire` operation that a watch event reported. The event's arrival serves as the
+ * return time, because the node had expired by then.
+ */
 function expiredBy({
   event: { node, prevNode, atNs },
 }: WatchedEvent): Pick<V2Operation, 'returnNs' | 'returnSequence' | 'outcome'> {
@@ -109,7 +113,7 @@ function expiredBy({
   return { returnNs: atNs, returnSequence: 1, outcome: { status: 'ok', output } };
 }
 
-/** The path of the node that the operation wrote or may have written. Null if it failed. */
+/** The path of the node that the operation wrote or may have written. Null if the response is an error. */
 function keyOf({ input: { kind, key }, outcome, id }: V2Operation): string | null {
   if (outcome.status !== 'ok') return kind === 'createInOrder' ? namelessPath(key, id) : key;
   return outcome.output.error === null ? (outcome.output.node?.key ?? key) : null;
@@ -124,12 +128,15 @@ interface V2Node {
   readonly value: string | null;
   readonly created: number;
   readonly modified: number;
-  /** The id of the operation that set its TTL. -1 if it never expires. */
+  /** The id of the operation that set the node's TTL, or -1 if the node never expires. */
   readonly owner: number;
 }
 
 export interface V2State {
-  /** The last known index. Changes not made by the clients may use indexes in between. */
+  /**
+   * The store index of the last change whose index is known. Indexes can have gaps, because members also make
+   * changes of their own.
+   */
   readonly index: number;
   readonly nodes: ReadonlyMap<string, V2Node>;
   /** The sum of the nodes' hashes, which a change can update incrementally. */
@@ -278,7 +285,7 @@ function change(
   if (isDirectory && (kind === 'compareAndSwap' || value !== '')) return { error: V2Error.notFile };
   if (kind === 'compareAndSwap' && !compares(before, request)) return { error: V2Error.testFailed };
   const lasts = ttl === undefined ? noOwner : owner;
-  // A directory keeps its index. Only the response shows the new one.
+  // An updated directory keeps its stored modified index. Only the response shows the index of this change.
   const changed: V2Node = isDirectory
     ? { ...before, owner: lasts }
     : { ...before, value: kind === 'refresh' ? before.value : value, modified: index, owner: lasts };
@@ -393,7 +400,8 @@ function fits(
   const shown = response.node;
   if (shown !== null) {
     if (shown.key !== undefined && cleanPath(shown.key) !== path) return false;
-    // A removed node is returned without its value and with the index of its removal.
+    // The response to a removal omits the node's value and reports the removal's index, so only the created
+    // index can be compared.
     if (isRemoval && before !== null && !sameIndex(shown.createdIndex, before.created)) return false;
     if (!isRemoval && !looksLike(shown, node)) return false;
     if (kind === 'get' && !listsRightly(shown, path, nodes, recursive === true)) return false;
@@ -441,14 +449,17 @@ function listsRightly(
   return left.size === 0;
 }
 
-/** Returns the path of a placeholder node that matches this child, or the empty string. */
+/**
+ * Finds a node in `left` whose name is unknown (its createInOrder got no response) and that matches the
+ * listed `child`. Returns its placeholder path, or the empty string if there is none.
+ */
 function namelessLike(child: V2NodeView, path: string, left: ReadonlyMap<string, V2Node>): string {
   const prefix = cleanPath(`${path}/${unknownName}`);
   for (const [key, node] of left) if (key.startsWith(prefix) && looksLike(child, node)) return key;
   return '';
 }
 
-// --- formatting
+// --- Formatting requests and responses for violation messages
 
 function describeInput({ kind, key, value, prevValue, prevIndex, recursive, stale }: V2Request): string {
   const parts = [

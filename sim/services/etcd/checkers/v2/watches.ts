@@ -195,8 +195,9 @@ class V2WatchReader {
   }
 
   /**
-   * Checks that error 401 occurs if and only if the wait index has left the event history. Indexes are
-   * consecutive, so the newest one determines the window.
+   * Checks that the watch got error 401 if and only if its wait index is older than etcd's history of the
+   * last 1,000 events. Event indexes are consecutive, so the store's current index determines the oldest
+   * retained event.
    */
   private window(): V2WatchViolation | null {
     const { refused, waitIndex, etcdIndex, callNs, returnNs } = this.watch;
@@ -234,8 +235,9 @@ class V2WatchReader {
   }
 
   /**
-   * Whether the event was served from the event history. There etcd also matches hidden keys, and compares
-   * paths as string prefixes.
+   * Whether an event with this index may have been served from etcd's history of past events rather than
+   * live. When etcd searches that history, it also matches hidden keys, and compares paths as string
+   * prefixes.
    */
   private isPast(index: number): boolean {
     const { waitIndex, etcdIndex } = this.watch;
@@ -355,7 +357,7 @@ class V2WatchReader {
   /** Reports a change up to index `to` that the watch should have received but did not. */
   private missed(to: number, atNs: number | null = null): V2WatchViolation | null {
     const from = Math.max(this.last + 1, this.from);
-    // The watch's start index is unknown.
+    // No gap can be detected before the first event if the watch's start index is unknown.
     if (this.last === 0 && this.from === 0) return null;
     const left = this.changes.first(from, to, (change) => this.isWanted(change));
     if (left === null) return null;
@@ -389,7 +391,8 @@ class V2WatchReader {
     const { returnNs, stream, events } = this.watch;
     const [first] = events;
     if (returnNs !== null || (!stream && first !== undefined)) return null;
-    // etcd silently stops serving a stream after an event from the event history.
+    // If a streaming watch's first event came from the history of past events, etcd sends it nothing more, so
+    // later events are not missing.
     if (first !== undefined && this.isPast(first.index)) return null;
     const { settled } = this.options;
     return this.missed(settled, events.at(-1)?.atNs ?? this.watch.callNs);
