@@ -47,7 +47,7 @@ export function defineDumpDb(command: CliCommand): void {
     .explain(
       `Prints a database file (member/snap/db, or a snapshot that etcdctl saved): its meta pages, pages and
       buckets; with BUCKET its pairs. FILE may also be a data directory. Nothing is changed. Password
-      hashes are not shown; values of keys are.`,
+      hashes are hidden, except with --json. The values of keys are always shown.`,
     )
     .arguments('<FILE> [BUCKET]')
     .option('--limit <N>', 'print N pairs at most', integer(0))

@@ -25,8 +25,8 @@ export function defineDumpLogs(command: CliCommand): void {
   command
     .explain(
       `Prints the write-ahead log of a member: its files, snapshots, hard state and entries. DIR is a data
-      directory, its member/ or its member/wal. Nothing is changed. Passwords and their hashes are not
-      shown; values of keys are.`,
+      directory, its member/ or its member/wal. Nothing is changed. Passwords and their hashes are
+      hidden, except with --json. The values of keys are always shown.`,
     )
     .argument('<DIR>')
     .option('--from <INDEX>', 'begin with this entry', integer(0))
