@@ -85,7 +85,7 @@ async function liveContent(path: string): Promise<ViewerContent> {
   const { scenario } = loadScenario(path);
   if (Object.values(scenario.machines).some(({ kind }) => kind === 'node' || kind === 'redis'))
     throw new UsageError(
-      `${path}: Node programs can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
+      `${path}: node() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
     );
   const bundled = bundle({ file: resolve(path), target: 'browser' });
   if ('error' in bundled)

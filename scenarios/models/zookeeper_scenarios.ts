@@ -419,7 +419,7 @@ function locks({ notes, healedNs }: WorkloadRecord): readonly PropertyReport[] {
   const each = (woken / Math.max(1, releases)).toFixed(1);
   const herd = msg(
     'zookeeper/herd',
-    'a herd: each of {releases} releases woke {woken} clients, and one of them got the lock',
+    'thundering herd: each of {releases} releases woke {woken} clients, and one of them got the lock',
     { releases, woken: each },
   );
   return [

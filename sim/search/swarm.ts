@@ -18,7 +18,7 @@ export interface SwarmPlan {
   /** The number of runs across all shards, excluding canaries. Infinity for a time-limited swarm. */
   readonly runs: number;
   readonly shard: Shard;
-  /** The number of runs per canary, across all shards. 0 disables canaries. */
+  /** One canary is added for this many ordinary runs, counted across all shards. 0 disables canaries. */
   readonly canaryEvery: number;
 }
 

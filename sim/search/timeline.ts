@@ -224,7 +224,7 @@ export class Timeline {
   fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
     if (fork.atNs < 1 || fork.atNs > this.endNs)
       throw new ForkError(
-        `expected a time no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
+        `expected a time after 0 and no later than the end of the fault phase at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
     const { run } = this.hasFaultsOf(fork)
       ? this.take(fork.atNs - 1)

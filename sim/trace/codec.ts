@@ -423,7 +423,7 @@ function readSteps(
  */
 function checkNumber(byte: number, scale: number): void {
   if (scale > 2 ** 63)
-    throw new TraceFormatError(msg('trace/number-overflow', 'a column holds a number above 2^63'));
+    throw new TraceFormatError(msg('trace/number-overflow', 'a column holds a number longer than 9 bytes'));
   if (byte >= 0x80)
     throw new TraceFormatError(msg('trace/truncated-number', 'a column ends inside a number'));
 }

@@ -358,7 +358,7 @@ describe('detcd check of long and of undecided histories', () => {
     );
     writeFileSync(file('blind.edn'), lines.join('\n'));
     const output = detcdHere('check', file('blind.edn')).out.replaceAll(/\s+/g, ' ');
-    expect(output).toContain('keeps strict serializable');
-    expect(output.includes('as far as is known')).toBe(isOpen);
+    expect(output).toContain('satisfies strict serializable');
+    expect(output.includes('anomalies may be missed')).toBe(isOpen);
   });
 });

@@ -31,7 +31,7 @@ describe('anomalies that ZooKeeper allows are found and reported', () => {
       /stale, which is legal: at \S+ m?s c\d read \/a as of \d+\.\d+, though \d+\.\d+ had been/,
     ],
     ['zookeeper-watches', /received one event, and at \S+ m?s read version \d+/],
-    ['zookeeper-lock-herd', /^a herd: each of \d+ releases woke [4-7]\.\d clients/],
+    ['zookeeper-lock-herd', /^thundering herd: each of \d+ releases woke [4-7]\.\d clients/],
   ])('%s', (name, pattern) => {
     expect(seeds(20).some((seed) => pattern.test(lost(run(name, seed))))).toBe(true);
   });

@@ -67,7 +67,7 @@ describe('explainNoProgress', () => {
     run.injector.apply({ kind: 'partition', from: [leader], to: others });
     expect(explanationOf(stable, leader, 0.2)).toMatch(
       new RegExp(
-        `entry \\d+ needs 2 of 3 and is on n${leader}: .*the link from n${leader} to n${others[0]} is partitioned`,
+        `entry \\d+ needs 2 of 3 and is in the log of n${leader}: .*the link from n${leader} to n${others[0]} is partitioned`,
       ),
     );
     expect(explanationOf(stable, others[0], 0)).toContain(

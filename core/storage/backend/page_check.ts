@@ -64,8 +64,8 @@ class PageWalker {
       throw new BackendError(
         'corruptPage',
         pageId,
-        `pages from ${firstDataPage} to below ${highWater}`,
-        'a page outside that range',
+        `a page number from ${firstDataPage} to ${highWater - 1}`,
+        `a reference to page ${pageId}`,
       );
     }
     const bytes = this.read(pageId);

@@ -8,7 +8,7 @@
  *     put(x, "1") by client 1, from 10 ms to 20 ms
  *     get(x) = absent by client 2, from 30 ms to 40 ms  <- has no place
  *     Before put(x, "1")? No: that had returned at 20 ms, and this one began at 30 ms.
- *     Right after put(x, "1")? No: the value is "1" then.
+ *     Right after put(x, "1")? No: the value is "1" at that point.
  *
  * Deleting a write would invalidate the reads that saw it. So writes are relaxed instead: a relaxed write may
  * take effect at any time after its call, or never.
@@ -145,7 +145,7 @@ function contradictionLines<State, Input, Output>(
     indented(formatter.withTimes(operation));
   const title =
     held.length === 1
-      ? msg('history/contradicts-all', 'It contradicts all the others, wherever they are put:')
+      ? msg('history/contradicts-all', 'It contradicts the other operations, however they are ordered:')
       : msg('history/contradiction-size', '{heading} {operations}:', {
           heading: smallest
             ? msg('history/smallest-contradiction', 'The smallest contradiction has')
@@ -522,7 +522,7 @@ function clashAt<State, Input, Output>(
   if (fitted === impossible)
     return {
       clash: null,
-      reason: msg('history/state-mismatch', '{state} then', { state: formatter.state(state) }),
+      reason: msg('history/state-mismatch', '{state} at that point', { state: formatter.state(state) }),
     };
   let next: State = fitted as State;
   for (const later of rest) {
@@ -532,7 +532,7 @@ function clashAt<State, Input, Output>(
         clash: later.id,
         reason: msg(
           'history/later-state-mismatch',
-          'it fits there, but for {later}, which comes later, {state} then',
+          'it fits there, but the later {later} then fails because {state}',
           { later: formatter.name(later), state: formatter.state(next) },
         ),
       };
@@ -541,7 +541,10 @@ function clashAt<State, Input, Output>(
   }
   return {
     clash: null,
-    reason: msg('history/predecessors-mismatch', 'it fits there, but others that must come before it do not'),
+    reason: msg(
+      'history/predecessors-mismatch',
+      'it fits there, but the operations that must precede it do not',
+    ),
   };
 }
 

@@ -645,7 +645,7 @@ function describeMissedValue(
 const revisionGuarantee = {
   id: 'history/revisions',
   guarantee:
-    'Every write gets a revision of its own, revisions grow in real time across all keys, and a read names the revision that wrote its value (etcd: KV API, revisions).',
+    'Every write gets a unique revision, revisions increase in real time across all keys, and a read reports the revision that wrote its value (etcd: KV API, revisions).',
 } as const;
 
 const violationsMax = 3;
@@ -704,7 +704,7 @@ class RevisionCheck {
       if (event >= 0 && valueSet(operation) !== undefined) writes++;
       const version = event < 0 ? (responseOf(operation)?.revision ?? 0) : 0;
       if (version <= writes) continue;
-      const reason = msg('history/possible-writes', 'only {writes} can have been done by then', {
+      const reason = msg('history/possible-writes', 'at most {writes} can have taken effect by then', {
         writes: counted(writes, 'write'),
       });
       return this.violate(
@@ -846,7 +846,7 @@ class RevisionCheck {
     if (writer === undefined || writers.length > 1) return;
     const own = responseOf(writer)?.revision;
     if (own === undefined || own === modRevision) return;
-    const only = msg('history/only-writer', '{writer}, the only one to write it', {
+    const only = msg('history/only-writer', '{writer}, the only write of that value', {
       writer: this.formatter.name(writer),
     });
     this.violate(
@@ -875,7 +875,7 @@ class RevisionCheck {
     this.violate(
       msg(
         'history/inconsistent-mod-revision',
-        "{operations} both name revision {modRevision}, but don't show the same pair",
+        '{operations} both report mod revision {modRevision}, but return different key-value pairs',
         { operations: both, modRevision },
       ),
       read,

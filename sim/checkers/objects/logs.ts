@@ -104,7 +104,7 @@ function misplaced(messages: readonly Message[]): TallyViolation[] {
           text: (context) =>
             msg(
               'log/offset-conflict',
-              '{operation}, has {value} at offset {offset} of {key}, where another has {otherValue}',
+              '{operation}, has {value} at offset {offset} of {key}, but another operation has {otherValue} there',
               { ...context, value, offset, key, otherValue: other.value },
             ),
           operations: [operation, other.operation],
@@ -116,7 +116,7 @@ function misplaced(messages: readonly Message[]): TallyViolation[] {
           text: (context) =>
             msg(
               'log/duplicate-value',
-              '{operation}, has {value} at offset {offset} of {key}, and it is at offset {otherOffset}, too',
+              '{operation}, has {value} at offset {offset} of {key}, but that value is also at offset {otherOffset}',
               { ...context, value, offset, key, otherOffset: before.offset },
             ),
           operations: [operation, before.operation],
@@ -144,7 +144,7 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
       return [
         {
           text: (context) =>
-            msg('log/unsent-value', '{operation}, got {value} of {key}, which was never sent', {
+            msg('log/unsent-value', '{operation}, received {value} from {key}, which was never sent', {
               ...context,
               value,
               key,
@@ -156,11 +156,15 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
     return [
       {
         text: (context) =>
-          msg('log/failed-send-visible', '{operation}, got {value} of {key}, and sending it had failed', {
-            ...context,
-            value,
-            key,
-          }),
+          msg(
+            'log/failed-send-visible',
+            '{operation}, received {value} from {key}, although its send had failed',
+            {
+              ...context,
+              value,
+              key,
+            },
+          ),
         operations: [operation, sender],
       },
     ];
@@ -211,7 +215,7 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
       if (isFree || placeIn(offset) === placeIn(before.offset) + 1) return [];
       const what =
         offset > before.offset
-          ? msg('log/skips', 'skips some that others saw')
+          ? msg('log/skips', 'skips messages that other clients saw')
           : msg('log/goes-back', 'goes back');
       return [
         {
@@ -242,7 +246,7 @@ function sentBackwards(sent: readonly Message[]): TallyViolation[] {
     const text: TallyViolation['text'] = (context) =>
       msg(
         'log/send-order',
-        '{operation}, is put at offset {offset} of {key}, before what it had sent earlier',
+        '{operation}, got offset {offset} of {key}, lower than that of an earlier send by the same producer',
         { ...context, offset, key },
       );
     return [{ text, operations: [operation, before.operation] }];
@@ -308,7 +312,7 @@ function differences(watchers: readonly Watcher[]): TallyViolation[] {
         text: (context) =>
           msg(
             'log/watch-diverged',
-            '{operation}, ends a log that has {value} as number {position}, where another has {other}',
+            '{operation}, saw {value} as event {position}, but another watcher saw {other}',
             { ...context, value: own, position: place + 1, other },
           ),
         operations: [operation, longest.operation],
@@ -352,7 +356,7 @@ const longForkTally: Tally = {
             text: (context) =>
               msg(
                 'object/long-fork',
-                '{operation}, sees {other} written and not {missing}; another sees the opposite',
+                '{operation}, sees the write to {other} but not the write to {missing}; another read sees the opposite',
                 { ...context, other, missing },
               ),
             operations: [operation, before.operation],
@@ -381,7 +385,7 @@ const sequentialTally: Tally = {
               text: (context) =>
                 msg(
                   'object/write-order',
-                  '{operation}, finds what was written later and not what was written before',
+                  '{operation}, sees a later write but misses an earlier one',
                   context,
                 ),
               operations: [operation],
@@ -411,7 +415,7 @@ const commentsTally: Tally = {
           text: (context) =>
             msg(
               'object/missed-earlier-write',
-              '{operation}, sees the second of these and not the first',
+              '{operation}, sees the later of these two writes but misses the earlier one',
               context,
             ),
           operations: [read, missing, last],
@@ -436,7 +440,7 @@ const echoTally: Tally = {
         ? []
         : [
             {
-              text: (context) => msg('object/wrong-echo', '{operation}, is not what was sent', context),
+              text: (context) => msg('object/wrong-echo', '{operation}, did not echo its request', context),
               operations: [operation],
             },
           ];

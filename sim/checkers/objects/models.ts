@@ -380,7 +380,7 @@ export const growingIdsModel: ObjectModel<number> = {
     if (output === undefined) return impossible;
     return typeof output === 'number' && output > last ? output : impossible;
   },
-  describeState: (last) => msg('state/last-id', '{last} had been given', { last }),
+  describeState: (last) => msg('state/last-id', 'the last id issued is {last}', { last }),
   fast: fastCheckGrowingIds,
 };
 

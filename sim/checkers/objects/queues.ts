@@ -404,7 +404,7 @@ function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolat
     if (passedOver === undefined) return [];
     const summary = msg(
       'queue/priority-inversion',
-      '{value} of priority {priority} was taken while {otherValue} of priority {otherPriority} waited',
+      '{value} of priority {priority} was taken while {otherValue} of priority {otherPriority} was still queued',
       {
         value: take.value,
         priority: take.priority,
@@ -469,5 +469,5 @@ const priorityQueueModel: Model<readonly PriorityOperation[], PriorityOperation,
   describeState: (held) =>
     held.length === 0
       ? msg('state/queue-empty', 'the queue is empty')
-      : msg('state/queue', '{items} wait', { items: held.map(({ value }) => value).join(', ') }),
+      : msg('state/queue', 'the queue holds {items}', { items: held.map(({ value }) => value).join(', ') }),
 };

@@ -116,7 +116,7 @@ const totalQueueTally: Tally = {
       return msg('object/drain-unknown', 'a drain got no response');
     return [
       ...lost.map((put): TallyViolation => ({
-        text: (context) => msg('object/item-lost', '{operation}, never came out', context),
+        text: (context) => msg('object/item-lost', '{operation}, was never dequeued', context),
         operations: [put],
       })),
       ...foreign.map((take): TallyViolation => ({
@@ -130,7 +130,7 @@ const totalQueueTally: Tally = {
 
 const uniqueIdsTally: Tally = {
   id: 'object/unique-ids',
-  guarantee: 'No id is given twice.',
+  guarantee: 'No id is issued twice.',
   findViolations: (history) => {
     const given = new Map<string, ObjectOperation>();
     return history.flatMap((operation) => {
@@ -156,7 +156,7 @@ const counterBoundsTally: Tally = {
   id: 'object/counter-bounds',
   needsRealTime: true,
   guarantee:
-    'A read lies between what had certainly been added when it began and what may have been when it returned.',
+    'A read returns at least the sum of the adds that completed before it began, and at most the sum of those that may have taken effect before it returned.',
   findViolations: (history) => {
     const done = history.filter(({ outcome }) => outcome.status !== 'fail');
     const odd = done.filter(
@@ -164,15 +164,19 @@ const counterBoundsTally: Tally = {
     );
     return [
       ...odd.map((read): TallyViolation => ({
-        text: (context) => msg('object/not-a-number', '{operation}, shows no number', context),
+        text: (context) => msg('object/not-a-number', '{operation}, did not return a number', context),
         operations: [read],
       })),
       ...outOfBounds(done, 0).map(({ read, least, most }): TallyViolation => ({
         text: (context) =>
-          msg('object/counter-out-of-bounds', '{operation}, and all that was added by then is {expected}', {
-            ...context,
-            expected: rangeText(least, most),
-          }),
+          msg(
+            'object/counter-out-of-bounds',
+            '{operation}, but the adds up to that point sum to {expected}',
+            {
+              ...context,
+              expected: rangeText(least, most),
+            },
+          ),
         operations: [read],
       })),
     ];
@@ -216,7 +220,7 @@ const eventualCounterTally: Tally = {
         : [
             {
               text: (context) =>
-                msg('object/wrong-final-count', '{operation}, and all that was added is {expected}', {
+                msg('object/wrong-final-count', '{operation}, but the adds sum to {expected}', {
                   ...context,
                   expected,
                 }),
@@ -266,11 +270,15 @@ const bankTally: Tally = {
         : [
             {
               text: (context) =>
-                msg('object/wrong-total', '{operation}, shows {sum} in all, not {expected}', {
-                  ...context,
-                  sum,
-                  expected: usual.sum,
-                }),
+                msg(
+                  'object/wrong-total',
+                  '{operation}, shows a total balance of {sum} instead of {expected}',
+                  {
+                    ...context,
+                    sum,
+                    expected: usual.sum,
+                  },
+                ),
               operations: [operation, usual.operation],
             } satisfies TallyViolation,
           ]),
@@ -322,7 +330,7 @@ export function checkWithTally(
     const all = checkEachObject(history, findViolations);
     const isOpen = needsRealTime && isTimeless && ('messageId' in all || all.length > 0);
     const found = isOpen
-      ? msg('history/no-common-clock', 'nothing is known of the time between processes')
+      ? msg('history/no-common-clock', 'the history has no real-time order across processes')
       : all;
     const formatter = new OperationFormatter(
       fullModel<null, ObjectCall, unknown>({ initial: null, step: () => null, describe }),

@@ -248,16 +248,20 @@ export function checkLevel(
       ? ''
       : msg(
           'isolation/unordered-keys',
-          '; as far as is known, because no read shows the order of all writes to {keys}',
+          '; anomalies may be missed, because no read shows the order of all writes to {keys}',
           { keys: counted(unordered, 'key') },
         );
-  const detail = msg('isolation/summary', '{transactions}; keeps {kept}, breaks {lost}{unknown}{open}', {
-    transactions: counted(transactions.length, 'transaction'),
-    kept,
-    lost,
-    unknown,
-    open,
-  });
+  const detail = msg(
+    'isolation/summary',
+    '{transactions}; satisfies {kept}, violates {lost}{unknown}{open}',
+    {
+      transactions: counted(transactions.length, 'transaction'),
+      kept,
+      lost,
+      unknown,
+      open,
+    },
+  );
   const violations = breaking.map(({ name, breaks, transactions: involved, picture, ...summary }, at) => {
     const all = involved.map((each) => transactions[each] as Transaction);
     const lines = truncateList(
@@ -273,7 +277,7 @@ export function checkLevel(
       }),
       details:
         at === 0
-          ? [...lines, msg('isolation/levels-kept', 'What the history keeps: {kept}{open}.', { kept, open })]
+          ? [...lines, msg('isolation/levels-kept', 'The history satisfies: {kept}{open}.', { kept, open })]
           : lines,
       data: { anomaly: name, breaks, holds, broken, transactions: all.map(({ id }) => id) },
       ...(picture === null ? {} : { picture }),
@@ -450,7 +454,7 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMe
   if ((kind & ww) !== 0) {
     const overwrite = msg(
       'isolation/write-write-edge',
-      '{second} {verb} {after} to {key} after the {before} of {first}',
+      '{second} {verb} {after} to {key} after the value {before} from {first}',
       { second, verb: wrote, after: textOf(after), key: keyText(key), before: textOf(before ?? null), first },
     );
     return isConcludedFromReads(kind)

@@ -274,7 +274,7 @@ export class Versions {
           [reader, writer],
           msg(
             'isolation/aborted-read',
-            '{reader} read {value} in {key}, which {writer} wrote, and that had failed',
+            '{reader} read {value} in {key}, which was written by the failed transaction {writer}',
             {
               reader: this.name(reader),
               value: textOf(value),
@@ -297,7 +297,7 @@ export class Versions {
     this.found('future read', () => {
       return [
         [reader],
-        msg('isolation/future-read', '{reader} read {value} in {key} before it wrote that itself', {
+        msg('isolation/future-read', '{reader} read {value} in {key} before it wrote that value itself', {
           reader: this.name(reader),
           value: textOf(later.value),
           key: keyText(key.name),
@@ -314,7 +314,7 @@ export class Versions {
         [reader, write.writer],
         msg(
           'isolation/intermediate-read',
-          '{reader} read {key} when {writer} had written {value}, but not yet all that it wrote there',
+          '{reader} read the intermediate value {value} of {key}, which was not the final write of {writer} to that key',
           { reader: this.name(reader), key: keyText(key.name), writer, value: textOf(write.value) },
         ),
       ];
@@ -343,7 +343,7 @@ export class Versions {
             [other.reader, read.reader],
             msg(
               'isolation/lost-update',
-              "{operations} both read {key} as {value} and then wrote {wrote}: one did so without the other's",
+              "{operations} both read {key} as {value} and then wrote {wrote}: neither saw the other's write",
               { operations: both, key: keyText(key.name), value: textOf(read.value), wrote },
             ),
           ];
@@ -416,7 +416,7 @@ export class Versions {
         [read.reader, longest.reader],
         msg(
           'isolation/incompatible-order',
-          '{reader} read {key} as {value}, and {other}: neither is the beginning of the other',
+          '{reader} read {key} as {value}, and {other}: neither is a prefix of the other',
           { reader: this.name(read.reader), key: keyText(key.name), value: textOf(read.value), other },
         ),
       ];
@@ -437,7 +437,7 @@ export class Versions {
             [write.writer, writer],
             msg(
               'isolation/dirty-update',
-              '{writer} appended {value} to {key} after the {left} of {otherWriter}, which had failed',
+              '{writer} appended {value} to {key} after the value {left} from the failed transaction {otherWriter}',
               {
                 writer: this.name(write.writer),
                 value: textOf(value),
@@ -673,7 +673,7 @@ export class Versions {
       );
       return [
         [...new Set(few.flatMap(({ earlier, later }) => [earlier, later]))],
-        msg('isolation/cyclic-versions', '{key} has its values in no order: {steps}', {
+        msg('isolation/cyclic-versions', 'the versions of {key} form a cycle: {steps}', {
           key: keyText(key.name),
           steps: joined(steps, 'semicolon'),
         }),

@@ -4,7 +4,7 @@
  * `explainNoProgress` returns one line for each member, and for each partitioned client, stating what it is
  * waiting for. It uses the simulator's true state, not what members believe about each other:
  *
- *     n1 leads term 3, entry 9 needs 2 of 3 and is on n1: n2 is down: it lost power; n3 cannot respond: ...
+ *     n1 leads term 3, entry 9 needs 2 of 3 and is in the log of n1: n2 is down: it lost power; ...
  *
  * `LivenessChecker` enforces deadlines during the run. A deadline applies only while no active fault can
  * block progress. It restarts after every such fault, and whenever there is progress:
@@ -154,12 +154,16 @@ class ProgressExplainer {
     const having = this.voters.filter((voter) => this.process(voter).member?.termAt(index) === term);
     const lacking = this.voters.filter((voter) => !having.includes(voter));
     const unreachable = having.filter((voter) => this.obstacle(leader, voter) !== null);
-    return msg('waiting/commit-quorum', 'entry {index} needs {quorum} and is on {having}: {missing}', {
-      index,
-      quorum: this.need(),
-      having: names(having),
-      missing: this.missing(leader, [...unreachable, ...lacking]),
-    });
+    return msg(
+      'waiting/commit-quorum',
+      'entry {index} needs {quorum} and is in the log of {having}: {missing}',
+      {
+        index,
+        quorum: this.need(),
+        having: names(having),
+        missing: this.missing(leader, [...unreachable, ...lacking]),
+      },
+    );
   }
 
   private describeCandidate({ number: candidate, member }: MemberProcess): StructuredMessage {

@@ -573,8 +573,8 @@ export class Namespace {
   }
 
   /**
-   * Returns every file once: first those reachable through a current or a durable name, in path order, and
-   * then those that only an unsynced name change refers to.
+   * Returns every file once: first those reachable through a current or a durable name, and then those
+   * that only an unsynced name change refers to. The order is deterministic.
    */
   files(): VirtualFile[] {
     const seen = new Set<Node>();

@@ -45,7 +45,7 @@ const cases: readonly Case[] = [
     violating: [
       [
         { type: 'dequeue', value: 'late', priority: 7, call: 4, return: 5 },
-        'late of priority 7 was taken while soon of priority 1 waited',
+        'late of priority 7 was taken while soon of priority 1 was still queued',
       ],
       [
         { type: 'dequeue', value: 'other', priority: 0, call: 4, return: 5 },
@@ -85,7 +85,7 @@ const cases: readonly Case[] = [
     violating: [
       [
         { type: 'observe', election: 'e', observer: 'o', token: 5, modRevision: 9, value: 'x1' },
-        'o saw the leader of token 5 of e after that of 8',
+        'o saw the leader with token 5 in e after the leader with token 8',
       ],
       [
         { type: 'observe', election: 'e', observer: 'p', token: 8, modRevision: 9, value: 'z' },
@@ -106,11 +106,11 @@ const cases: readonly Case[] = [
       { type: 'cross', gate: 'g', participant: 'x', call: 3, return: 9 },
     ],
     violating: [
-      [{ type: 'pass', round: 's', participant: 'x', call: 0, return: 5 }, 'x passed s when 1 of 2 had come'],
       [
-        { type: 'cross', gate: 'g', participant: 'y', call: 3, return: 4 },
-        'y came to g and passed while it was closed',
+        { type: 'pass', round: 's', participant: 'x', call: 0, return: 5 },
+        'x passed s when only 1 of 2 participants had arrived',
       ],
+      [{ type: 'cross', gate: 'g', participant: 'y', call: 3, return: 4 }, 'y passed g while it was closed'],
     ],
   },
   {
@@ -123,7 +123,7 @@ const cases: readonly Case[] = [
     violating: [
       [
         { type: 'commit', revision: 6, reads: [{ key: 'x', modRevision: 2 }], writes: ['z'] },
-        'read x of revision 2 and committed at 6, but another changed x at 4',
+        'read x at mod revision 2 and committed at 6, but another transaction changed x at 4',
       ],
       [{ type: 'balance', revision: 5, amounts: [3, 8] }, 'the accounts hold 11 instead of 10'],
     ],
@@ -138,9 +138,9 @@ const cases: readonly Case[] = [
     violating: [
       [
         { type: 'sighting', watcher: 'v', instance: 'i', listed: true, at: 20 },
-        'v had i on its list to the end',
+        'v kept the crashed instance i on its list to the end',
       ],
-      [{ type: 'sighting', watcher: 'v', instance: 'i', listed: false, at: 90 }, 'v saw i go'],
+      [{ type: 'sighting', watcher: 'v', instance: 'i', listed: false, at: 90 }, 'v saw i removed'],
     ],
   },
   {
@@ -151,7 +151,7 @@ const cases: readonly Case[] = [
     ],
     violating: [
       [{ type: 'view', follower: 'f', revision: 4, content: 'B' }, 'f had revision 5 and went back to 4'],
-      [{ type: 'view', follower: 'g', revision: 3, content: 'C' }, 'at revision 3 g had C, but f A'],
+      [{ type: 'view', follower: 'g', revision: 3, content: 'C' }, 'at revision 3 g had C, but f had A'],
       [{ type: 'view', follower: 'f', revision: 6, content: 'C' }, 'f ended with C instead of B'],
     ],
   },
@@ -192,7 +192,7 @@ const cases: readonly Case[] = [
       ],
       [
         { type: 'attempt', user: 'u', key: 'k', access: 'read', succeeded: false, call: 2, return: 3 },
-        'u was refused to read k although that was allowed',
+        'u was denied read access to k although it had permission',
       ],
     ],
   },
@@ -273,7 +273,7 @@ const cases: readonly Case[] = [
       ],
       [
         { type: 'watch', key: '/k', waitIndex: 3, etcdIndex: 5, call: 6, return: 7, error: 401 },
-        'it got the error that index 3 is cleared, but at index 5 the events from 1 on are kept',
+        'it got an "event index cleared" error for index 3, but at index 5 the events from 1 on are kept',
       ],
       [{ type: 'get', key: '/k', call: 8, return: 9, node: fileOf('x', 3) }, 'get(/k) = "x" of index 3'],
       [

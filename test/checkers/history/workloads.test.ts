@@ -215,7 +215,9 @@ describe('a history of', () => {
   it('a bank blames the read that differs from the majority, even if it is the first', () => {
     const text = ednOf(['0 done read {0 4, 1 5}', '1 done read {0 5, 1 5}', '2 done read {0 3, 1 7}']);
     const { violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 1 });
-    expect(violations.map(({ message }) => message)).toEqual([expect.stringContaining('9 in all, not 10')]);
+    expect(violations.map(({ message }) => message)).toEqual([
+      expect.stringContaining('a total balance of 9 instead of 10'),
+    ]);
   });
 
   it('queues accept stricter queue models, but no unrelated ones', () => {

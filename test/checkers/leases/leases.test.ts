@@ -122,9 +122,11 @@ describe('the expiry deadline of a lease', () => {
     expect(evident([grant, ...leader])).toEqual([]);
     expect(evident([grant, ...leader, alive(20)])).toEqual([]);
     expect(evident([grant, ...leader, alive(22.5)])).toEqual(['notImmortal']);
-    const [found] = checkLeases({ operations: [grant, ...leader, alive(30)] }, {}).violations;
+    const offender = alive(30);
+    const [found] = checkLeases({ operations: [grant, ...leader, offender] }, {}).violations;
+    expect(found?.operations[0]).toBe(offender.id);
     expect(found?.message).toContain(
-      'found lease 7 alive at 30 s; nothing held it after 17.01 s, and the leader of term 1 was at work for',
+      'found lease 7 alive at 30 s, but it should have expired by 17.01 s, and the leader of term 1 has been active for',
     );
     // Without the renewal of another lease, nothing proves that the leader's lease timers were running. The
     // checker then allows extra time for the leader to apply its log.

@@ -34,7 +34,9 @@ describe('a custom model', () => {
     const { verdict, violations } = checkAgainstModel(bad, counter, options);
     expect(verdict).toBe('violation');
     expect(violations[0]?.message).toContain('"read" = 1 by client 2');
-    expect(violations[0]?.details.map((line) => line.message).join('\n')).toContain('the state is 2 then');
+    expect(violations[0]?.details.map((line) => line.message).join('\n')).toContain(
+      'the state is 2 at that point',
+    );
   });
 
   it('may be nondeterministic, with responses ruling out states', () => {

@@ -75,7 +75,7 @@ describe('revisions', () => {
         .get(2, 'x', 'a', 40, 50, { revision: 6, modRevision });
     expect(messagesOf(read(6))).toEqual([]);
     expect(messagesOf(read(4))[0]).toContain('but that is the revision of put(y, "b")');
-    expect(messagesOf(read(5))[0]).toContain('the only one to write it, got revision 6');
+    expect(messagesOf(read(5))[0]).toContain('the only write of that value, got revision 6');
     expect(messagesOf(read(7))[0]).toContain('but the store was at revision 6');
   });
 
@@ -87,7 +87,9 @@ describe('revisions', () => {
         .get(3, 'x', 'a', 10, 20, { revision: 5, modRevision: 3, version: 1 })
         .get(3, 'x', 'b', 30, 40, { revision: 5, modRevision: second, version });
     expect(messagesOf(reads(5, 2))).toEqual([]);
-    expect(messagesOf(reads(3, 1))[0]).toContain("both name revision 3, but don't show the same pair");
+    expect(messagesOf(reads(3, 1))[0]).toContain(
+      'both report mod revision 3, but return different key-value pairs',
+    );
   });
 
   it('give three violations at most', () => {

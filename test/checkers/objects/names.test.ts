@@ -49,7 +49,7 @@ it.each<readonly [string, readonly Row[], string, string]>([
     'total-queue',
     [...puts, ['dequeue', null, 2]],
     'violation',
-    'enqueue(1) by client 0, at 0 ms, never came out',
+    'enqueue(1) by client 0, at 0 ms, was never dequeued',
   ],
   ['total-queue', [['dequeue', null, 2]], 'violation', 'took an item that was never enqueued'],
   ['fifo-queue', [...puts, ['dequeue', null, 2]], 'violation', 'dequeue() = 2 by client 2'],
@@ -121,7 +121,7 @@ it.each<readonly [string, readonly Row[], string, string]>([
       ['read', null, { a: 2, b: 2 }],
     ],
     'violation',
-    'shows 4 in all, not 3',
+    'shows a total balance of 4 instead of 3',
   ],
   ['bank', [['read', null, { a: -1, b: 2 }]], 'violation', 'shows an account below zero'],
   [

@@ -149,7 +149,7 @@ describe('puts with ignoreValue or ignoreLease', () => {
   it('need an existing key', () => {
     const { violation } = check(sequence([[keep, { kind: 'put', revision: 2 }]]));
     expect(violation?.message).toContain('put(x, its value kept)');
-    expect(violation?.message).toContain('x is absent, so that there is nothing to keep');
+    expect(violation?.message).toContain('x is absent, so a put with ignore_value or ignore_lease must fail');
   });
 
   it('reveal through the kept value which of two open puts took effect', () => {

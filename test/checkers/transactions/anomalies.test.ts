@@ -53,17 +53,17 @@ describe('anomalies get their standard names and an explanation', () => {
     [
       'G0',
       'ok [[:append x 1] [:append y 1]]\nok [[:append x 2] [:append y 2]]\nok [[:r x [1 2]] [:r y [2 1]]]',
-      'G0: T2 appended 2 to x after the 1 of T1; T1 appended 1 to y after the 2 of T2. So T1 comes before T2, and T2 before T1',
+      'G0: T2 appended 2 to x after the value 1 from T1; T1 appended 1 to y after the value 2 from T2. So T1 comes before T2, and T2 before T1',
     ],
     [
       'G1a',
       'fail [[:append x 1]]\nok [[:r x [1]]]',
-      'G1a: T2 read 1 in x, which T1 wrote, and that had failed',
+      'G1a: T2 read 1 in x, which was written by the failed transaction T1',
     ],
     [
       'G1b',
       'ok [[:append x 1] [:append x 2]]\nok [[:r x [1]]]\nok [[:r x [1 2]]]',
-      'G1b: T2 read x when T1 had written 1, but not yet all that it wrote there',
+      'G1b: T2 read the intermediate value 1 of x, which was not the final write of T1 to that key',
     ],
     [
       'G1c',
@@ -88,7 +88,7 @@ describe('anomalies get their standard names and an explanation', () => {
     [
       'future read',
       'ok [[:r x [1]] [:append x 1]]',
-      'future read: T1 read 1 in x before it wrote that itself',
+      'future read: T1 read 1 in x before it wrote that value itself',
     ],
     [
       'garbage read',
@@ -215,7 +215,7 @@ describe('detcd check', () => {
   it('draws the cycle', () => {
     const [violation] = checkParsedHistory(parseRecorded(forgotten()), { stepsMax: 1 }).violations;
     expect(violation?.details.map((line) => line.message).at(-1)).toContain(
-      'keeps: strong session serializable and strong read committed',
+      'satisfies: strong session serializable and strong read committed',
     );
     expect(violation?.picture?.edges.map(({ kind }) => kind)).toEqual(['realtime', 'rw']);
     expect(violation?.picture === undefined ? '' : pictureSvg(violation.picture)).toContain(
@@ -345,7 +345,7 @@ describe('an assumed key order', () => {
     expect(messagesOf(events, { model: 'serializable', keys: 'sequential' })).toEqual([]);
     expect(messagesOf(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
       expect.stringMatching(
-        /x has its values in no order: T1 set it to 1, and after that T1000 set it to 1000; [^;]* T1001 read it as 1$/,
+        /the versions of x form a cycle: T1 set it to 1, and after that T1000 set it to 1000; [^;]* T1001 read it as 1$/,
       ),
     ]);
   });

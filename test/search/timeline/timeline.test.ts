@@ -226,7 +226,7 @@ describe('a fork', () => {
     expect(() => forkRun(request, others, live)).toThrow('the nemesis cannot continue');
     const late = { atNs: 3001 * nsPerMs, rest: 'nothing', faultSchedule: [] } as const;
     expect(() => forkRun(request, recorded, late)).toThrow(
-      'expected a time no later than the end of the fault phase at 3 s',
+      'expected a time after 0 and no later than the end of the fault phase at 3 s',
     );
   });
 });

@@ -127,7 +127,7 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     return `${formatAuthRequest(request)}${asUser}${reported}`;
   },
   describeState: ({ enabled, users }) =>
-    msg('state/auth', 'auth is {enabled}, and there are the users {users}', {
+    msg('state/auth', 'auth is {enabled}, and the users are {users}', {
       enabled: enabled ? 'on' : 'off',
       users: [...users]
         .map(([name, { roles }]) => `${toText(name)} (${roles.map(toText).join(', ')})`)

@@ -73,10 +73,14 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
       status: broken > 0 ? 'violated' : 'passed',
       detail:
         guarantee === 'notImmortal' && graceNs === Infinity
-          ? msg('lease/checked', '{leases}, for {bounded} of which responses prove when it had to be gone', {
-              leases: counted(lives.size, 'lease'),
-              bounded: groupedCount(limits.boundedCount),
-            })
+          ? msg(
+              'lease/checked',
+              '{leases}, {bounded} of them with an expiry deadline that the responses prove',
+              {
+                leases: counted(lives.size, 'lease'),
+                bounded: groupedCount(limits.boundedCount),
+              },
+            )
           : counted(lives.size, 'lease'),
     };
   });
@@ -101,7 +105,7 @@ function early(
       return violation(isGrant ? 'notEarly' : 'renewed', lease, found, operation, formatter, (context) =>
         msg(
           'lease/expired-early',
-          '{operation} found lease {lease} gone at {time} at the latest, but {holder} held it until {deadline}',
+          '{operation} found lease {lease} gone by {time}, but {holder} guaranteed it until {deadline}',
           {
             ...context,
             lease: String(lease),
@@ -137,7 +141,7 @@ function immortal(
     return violation('notImmortal', lease, found, last, formatter, (context) =>
       msg(
         'lease/outlived-grace',
-        '{operation} found lease {lease} alive at {time}, but nothing held it after {deadline}',
+        '{operation} found lease {lease} alive at {time}, but it should have expired by {deadline}',
         {
           ...context,
           lease: String(lease),
@@ -161,7 +165,7 @@ function outlived(life: LeaseLife, limits: LeaseDeadlines, formatter: StoreForma
   const text: PendingMessage<'operation'> = (context) =>
     msg(
       'lease/outlived-deadline',
-      '{operation} found lease {lease} alive at {time}; nothing held it after {deadline}, and the leader of term {term} was at work for {duration} since',
+      '{operation} found lease {lease} alive at {time}, but it should have expired by {deadline}, and the leader of term {term} has been active for {duration} since then',
       {
         ...context,
         lease: String(lease),
@@ -188,7 +192,7 @@ function violation(
     ...text({ operation: formatter.name(found) }),
     details: [indented(formatter.line(held)), indented(formatter.line(found))],
     atNs: found.returnNs ?? found.callNs,
-    operations: [held.id, found.id],
+    operations: [found.id, held.id],
   };
 }
 

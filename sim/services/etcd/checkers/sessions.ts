@@ -84,7 +84,7 @@ export function checkSessions(
           earlierRevision: responseRevision(before),
         },
       );
-      violations.push({ guarantee, ...summary, operations: [before.id, operation.id] });
+      violations.push({ guarantee, ...summary, operations: [operation.id, before.id] });
       break;
     }
   }

@@ -119,7 +119,7 @@ export const watchGuarantees = {
   bookmarkable: {
     id: 'watch/bookmarkable',
     guarantee:
-      'After a progress notification at a revision no event up to it is left to come, and progress never goes back.',
+      'After a progress notification, no event at or below its revision arrives, and the progress revision never decreases.',
   },
   resumable: {
     id: 'watch/resumable',
@@ -136,7 +136,7 @@ export const watchGuarantees = {
   prevKv: {
     id: 'watch/prev-kv',
     guarantee:
-      'The previous pair in an event is the pair right before its revision; it is left out only once compacted.',
+      'The prev_kv of an event is the key-value pair just before its revision. It is omitted only if that revision was compacted.',
   },
 } as const satisfies Record<string, Property>;
 
@@ -308,7 +308,7 @@ class WatchReader {
     // that never arrives violates `reliable`.
     const rest =
       late === null
-        ? msg('watch/never-delivered', 'was not')
+        ? msg('watch/never-delivered', 'was never delivered')
         : msg('watch/delivered-late', 'came only at {time}', { time: this.time(late.ns) });
     this.fail(late === null ? 'reliable' : 'bookmarkable', missing, key, (context) =>
       msg(
@@ -501,10 +501,14 @@ class WatchReader {
     this.received = true;
     if (due < 0)
       return this.fail('reliable', modRevision, key, (context) =>
-        msg('watch/phantom-event', '{watch}: it received {event}, which the store never did, at {time}', {
-          ...context,
-          event: eventText(event),
-        }),
+        msg(
+          'watch/phantom-event',
+          '{watch}: it received {event}, which never happened in the store, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+          },
+        ),
       );
     const revision = changes.revision[due] as number;
     if (revision < modRevision) {
@@ -531,7 +535,7 @@ class WatchReader {
       return this.fail('reliable', modRevision, key, (context) =>
         msg(
           'watch/wrong-event',
-          '{watch}: it received {event}, which the store never did{instead}, at {time}',
+          '{watch}: it received {event}, which never happened in the store{instead}, at {time}',
           { ...context, event: eventText(event), instead },
         ),
       );
@@ -548,18 +552,19 @@ class WatchReader {
       return this.fail('reliable', modRevision, key, (context) =>
         msg(
           'watch/wrong-version',
-          '{watch}: {event} came as version {version}, but it is version {expected}, at {time}',
+          '{watch}: {event} has version {version} instead of {expected}, at {time}',
           { ...context, event: eventText(event), version, expected: changes.version[due] ?? null },
         ),
       );
     }
     if (isPut && lease !== undefined && lease !== changes.lease[due]) {
       const what: PendingMessage<'watch' | 'time'> = (context) =>
-        msg(
-          'watch/wrong-lease',
-          '{watch}: {event} came with lease {lease}, but it has lease {expected}, at {time}',
-          { ...context, event: eventText(event), lease: String(lease), expected: String(changes.lease[due]) },
-        );
+        msg('watch/wrong-lease', '{watch}: {event} has lease {lease} instead of {expected}, at {time}', {
+          ...context,
+          event: eventText(event),
+          lease: String(lease),
+          expected: String(changes.lease[due]),
+        });
       return this.fail('reliable', modRevision, key, what);
     }
     const created = isPut && changes.create[due] === modRevision;
@@ -575,7 +580,7 @@ class WatchReader {
             revision: changes.create[due] ?? null,
           });
       return this.fail('isCreate', modRevision, key, (context) =>
-        msg('watch/wrong-create-flag', '{watch}: {event} came as {claim}, but {actual}, at {time}', {
+        msg('watch/wrong-create-flag', '{watch}: {event} is marked as {claim}, but {actual}, at {time}', {
           ...context,
           event: eventText(event),
           claim: claimed
@@ -597,11 +602,15 @@ class WatchReader {
       // before the event was sent.
       if (before < 0 || modRevision - 1 < this.compacted) return;
       return this.fail('prevKv', modRevision, key, (context) =>
-        msg('watch/missing-previous', '{watch}: {event} came without the pair before, {change}, at {time}', {
-          ...context,
-          event: eventText(event),
-          change: this.formatter.changeText(before),
-        }),
+        msg(
+          'watch/missing-previous',
+          '{watch}: {event} lacks its prev_kv, which should be {change}, at {time}',
+          {
+            ...context,
+            event: eventText(event),
+            change: this.formatter.changeText(before),
+          },
+        ),
       );
     }
     const right =
@@ -617,7 +626,7 @@ class WatchReader {
     this.fail('prevKv', modRevision, key, (context) =>
       msg(
         'watch/wrong-previous',
-        '{watch}: {event} came with {value} of revision {revision} as the pair before, but that is {actual}, at {time}',
+        '{watch}: {event} has the prev_kv {value} of revision {revision}, which does not match the store ({actual}), at {time}',
         {
           ...context,
           event: eventText(event),

@@ -76,7 +76,7 @@ export function checkBarrier(passages: readonly Passage[], count: number): Recip
     const present = came.filter((ns) => ns <= returnNs).length;
     const summary = msg(
       'recipe/barrier-passed-early',
-      '{participant} passed {round} when {present} of {count} had come',
+      '{participant} passed {round} when only {present} of {count} participants had arrived',
       { participant, round, present, count },
     );
     return [{ rule: 'all came', ...summary, involved: [at] }];
@@ -113,11 +113,10 @@ export function checkGate(
         returnNs < (closure.releasedNs ?? Infinity),
     );
     if (shut === undefined) return [];
-    const summary = msg(
-      'recipe/closed-gate-passed',
-      '{participant} came to {gate} and passed while it was closed',
-      { participant, gate },
-    );
+    const summary = msg('recipe/closed-gate-passed', '{participant} passed {gate} while it was closed', {
+      participant,
+      gate,
+    });
     return [{ rule: 'closed', ...summary, involved: [at] }];
   });
 }

@@ -119,7 +119,7 @@ export function checkRegistrations(
     if (early <= 0) return;
     const summary = msg(
       'recipe/deregistered-early',
-      '{watcher} saw {instance} go {duration} before its time to live had passed',
+      '{watcher} saw {instance} removed {duration} before its time to live had passed',
       { watcher, instance, duration: milliseconds(early) },
     );
     violations.push({ rule: 'not before its time', ...summary, involved: [at] });
@@ -141,7 +141,7 @@ export function checkRegistrations(
         : msg('recipe/too-long', '{duration} too long', { duration: milliseconds(until - due) });
     const summary = msg(
       'recipe/stale-registration',
-      '{watcher} had {instance} on its list {duration}, although it had crashed',
+      '{watcher} kept the crashed instance {instance} on its list {duration}',
       { watcher: sighting.watcher, instance: sighting.instance, duration: still },
     );
     violations.push({ rule: 'gone in time', ...summary, involved: gone < 0 ? [at] : [at, gone] });

@@ -308,7 +308,7 @@ export function checkObservers(
     if (before !== undefined && before.token > token) {
       const summary = msg(
         'recipe/leader-order',
-        '{observer} saw the leader of token {token} of {election} after that of {otherToken}',
+        '{observer} saw the leader with token {token} in {election} after the leader with token {otherToken}',
         { observer, token, election, otherToken: before.token },
       );
       violations.push({ rule: 'leaders in order', ...summary, involved: [at] });
@@ -333,7 +333,7 @@ export function checkObservers(
     if (other !== value) {
       const summary = msg(
         'recipe/observers-disagree',
-        '{observer} saw {value} at revision {modRevision} of {election}, where {other} was seen, too',
+        '{observer} saw {value} at revision {modRevision} of {election}, but {other} was also seen at that revision',
         { observer, value, modRevision, election, other },
       );
       violations.push({ rule: 'no inventions', ...summary, involved: [at] });

@@ -82,7 +82,7 @@ export function checkFollowers(
     else if (views[first]?.content !== content) {
       const summary = msg(
         'recipe/followers-disagree',
-        'at revision {revision} {follower} had {content}, but {otherFollower} {otherContent}',
+        'at revision {revision} {follower} had {content}, but {otherFollower} had {otherContent}',
         {
           revision,
           follower,

@@ -109,7 +109,7 @@ export function checkAuthWindows(
         )
       : msg(
           'recipe/wrongly-denied',
-          '{user} was refused to {access} {key} although that was allowed all the time',
+          '{user} was denied {access} access to {key} although it had permission throughout the attempt',
           { user, access, key },
         );
     violations.push({ rule: succeeded ? 'no window' : 'no wrongful refusal', ...summary, involved: [at] });

@@ -119,7 +119,7 @@ function staleReads(
       if (modRevision > until) {
         const summary = msg(
           'recipe/future-read',
-          'a transaction read {key} of revision {modRevision}, and committed at {revision}',
+          'a transaction read {key} at mod revision {modRevision}, which is not before its own commit at revision {revision}',
           { key, modRevision, revision },
         );
         return [{ rule: 'nothing of later', ...summary, involved: [at] }];
@@ -128,7 +128,7 @@ function staleReads(
       if (between !== undefined) {
         const summary = msg(
           'recipe/missed-conflict',
-          'a transaction read {key} of revision {modRevision} and committed at {revision}, but another changed {key} at {otherRevision}',
+          'a transaction read {key} at mod revision {modRevision} and committed at {revision}, but another transaction changed {key} at {otherRevision}',
           { key, modRevision, revision, otherRevision: between.revision },
         );
         return [{ rule: 'serializable', ...summary, involved: [at, between.at] }];
@@ -137,7 +137,7 @@ function staleReads(
       if (owner === undefined || transactions[owner]?.writes.includes(key) === true) return [];
       const summary = msg(
         'recipe/foreign-revision',
-        'a transaction read {key} of revision {modRevision}, at which another wrote, but not {key}',
+        'a transaction read {key} at mod revision {modRevision}, but the transaction that committed at that revision did not write {key}',
         { key, modRevision },
       );
       return [{ rule: 'own revision', ...summary, involved: [at, owner] }];

@@ -211,7 +211,11 @@ class RealTimeCheck {
       const before = chain[k - 1];
       if (before !== undefined) this.placeAfter(each, before.after);
       if (returnedBefore(this.operation(each.operation), this.operation(each.after))) {
-        this.fail(each.operation, [each.after], msg('store/returned-earlier', 'it had returned before'));
+        this.fail(
+          each.operation,
+          [each.after],
+          msg('store/returned-earlier', 'it returned before an operation that must precede it began'),
+        );
       }
     }
   }
@@ -295,9 +299,13 @@ class RealTimeCheck {
       this.fail(
         i,
         write >= 0 ? [write] : [],
-        msg('store/revision-already-reached', 'the store had reached revision {revision} before it began', {
-          revision,
-        }),
+        msg(
+          'store/revision-already-reached',
+          'the store had reached revision {revision} before the request began',
+          {
+            revision,
+          },
+        ),
       );
     }
   }

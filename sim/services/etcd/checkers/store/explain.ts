@@ -98,7 +98,12 @@ export class StoreExplainer {
         ...(held.length > 1 ? [size] : []),
         ...held.map((each) => indented(this.formatter.line(each))),
         ...(possible.length > 0
-          ? [msg('store/candidates', 'These could have, but for the state that they or others find then:')]
+          ? [
+              msg(
+                'store/candidates',
+                'These operations could have produced it, but each conflicts with the state that it or another operation requires:',
+              ),
+            ]
           : []),
         ...possible.slice(0, possibleMax).map((i) => indented(this.formatter.line(this.operation(i)))),
         ...(possible.length > possibleMax
@@ -295,7 +300,7 @@ export class StoreExplainer {
     const why =
       tried.length === 0
         ? msg('store/no-candidate', 'no operation without a response fits there')
-        : msg('store/no-candidate-fits', 'none of those without a response fits there');
+        : msg('store/no-candidate-fits', 'none of the operations without a response fits there');
     return this.finding(
       msg(
         'store/unexplained-revision',

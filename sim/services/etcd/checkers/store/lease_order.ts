@@ -343,7 +343,7 @@ function textOf(lease: LeaseId, { input, outcome }: LeaseOperation): StructuredM
   if (input.startsWith('grant') === isDone)
     return msg(
       'lease/already-granted',
-      'lease {lease} had been granted before, and nothing ended it until then',
+      'lease {lease} had already been granted, and had not been revoked or expired',
       { lease: String(lease) },
     );
   return msg(

@@ -104,7 +104,7 @@ export class Reads {
   private wrongMore(shown: number, more: boolean): false {
     const text = msg(
       'store/wrong-more-flag',
-      'at revision {revision} {keys} to show, and it reports that there {claim} more',
+      'at revision {revision} {keys} to return, whereas the response says that there {claim} more',
       {
         revision: this.revision,
         keys: keys(shown),
@@ -151,21 +151,29 @@ export class Reads {
       return this.fail(
         -1,
         sureFrom,
-        msg('store/wrong-length', '{keys} in it at revision {revision}, and it returns {length}', {
-          keys: keys(found),
-          revision: this.revision,
-          length: kvs.length,
-        }),
+        msg(
+          'store/wrong-length',
+          '{keys} in the range at revision {revision}, whereas the response has {length}',
+          {
+            keys: keys(found),
+            revision: this.revision,
+            length: kvs.length,
+          },
+        ),
       );
     if (count !== undefined && count !== found)
       return this.fail(
         -1,
         sureFrom,
-        msg('store/wrong-count', '{keys} in it at revision {revision}, and it counts {count}', {
-          keys: keys(found),
-          revision: this.revision,
-          count,
-        }),
+        msg(
+          'store/wrong-count',
+          "{keys} in the range at revision {revision}, whereas the response's count is {count}",
+          {
+            keys: keys(found),
+            revision: this.revision,
+            count,
+          },
+        ),
       );
     const isCut = limit > 0 && found > limit;
     return more === undefined || more === isCut || this.wrongMore(found, more);
@@ -183,7 +191,7 @@ export class Reads {
       if (store.mod[id] !== 0) existing++;
     });
     const at = misplaced(request, kvs, wanted, table, store);
-    const state = msg('store/range-size', 'at revision {revision} {keys} in it', {
+    const state = msg('store/range-size', 'at revision {revision} {keys} in the range', {
       revision: this.revision,
       keys: keys(existing),
     });
@@ -191,7 +199,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-position', "{state}, and {key} can't be the {position} that it shows", {
+        msg('store/wrong-position', "{state}, and {key} can't be the {position} key in the response", {
           state,
           key: toText((kvs[at] as Pair).key),
           position: place(at),
@@ -201,7 +209,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-page-length', '{state}, of which it shows {shown}, and it returns {length}', {
+        msg('store/wrong-page-length', '{state}, so the response should have {shown}, but it has {length}', {
           state,
           shown,
           length: kvs.length,
@@ -211,7 +219,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-page-count', '{state}, and it counts {count}', { state, count }),
+        msg('store/wrong-page-count', "{state}, whereas the response's count is {count}", { state, count }),
       );
     const isCut = shown > 0 && wanted.length > shown;
     if (more !== undefined && more !== isCut) return this.wrongMore(wanted.length, more);

@@ -212,7 +212,7 @@ export class Replay {
     if (isNew) {
       const text = msg(
         'store/nothing-to-keep',
-        'right before revision {revision} {key} is absent, so that there is nothing to keep',
+        'right before revision {revision} {key} is absent, so a put with ignore_value or ignore_lease must fail',
         { revision: this.revision, key: toText(key) },
       );
       return this.reads.fail(id, store.lastSure[id] as number, text);
@@ -274,11 +274,15 @@ export class Replay {
     return this.reads.fail(
       key,
       sureFrom,
-      msg('store/wrong-delete-count', '{deleted} deleted, but {keys} in it at revision {revision}', {
-        deleted: result.deleted,
-        keys: keys(deleted),
-        revision: this.revision,
-      }),
+      msg(
+        'store/wrong-delete-count',
+        'it reports {deleted} deleted, although {keys} in the range at revision {revision}',
+        {
+          deleted: result.deleted,
+          keys: keys(deleted),
+          revision: this.revision,
+        },
+      ),
     );
   }
 
@@ -350,7 +354,7 @@ export class Replay {
       return this.reads.fail(
         -1,
         0,
-        msg('store/nested-compares', 'the compares of a txn in it {verb} right before revision {revision}', {
+        msg('store/nested-compares', 'the compares of a nested txn {verb} right before revision {revision}', {
           verb,
           revision: this.revision,
         }),
@@ -358,11 +362,7 @@ export class Replay {
     }
     const odd = succeeded ? request.compare[0] : request.compare.find((compare) => !this.compare(compare));
     if (odd === undefined)
-      return this.reads.fail(
-        -1,
-        0,
-        msg('store/empty-compare', 'it compares nothing, so that it must succeed'),
-      );
+      return this.reads.fail(-1, 0, msg('store/empty-compare', 'it has no compares, so it must succeed'));
     let from = this.revision;
     for (const compare of request.compare) {
       table.visit(compare.key, compare.range_end, (id) => {

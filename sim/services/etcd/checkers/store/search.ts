@@ -650,7 +650,7 @@ class ResponseChecker {
     if (replay.run(input, outcome.output, s + slots.initial, sure, key)) {
       if (replay.changed === sure) return null;
       const text = sure
-        ? msg('store/no-change', 'it claims to have changed the store, which it does not')
+        ? msg('store/no-change', 'it reports a change, yet would leave the store unchanged')
         : msg('store/unexpected-change', 'it changes the store');
       return this.wrong(
         i,
@@ -689,7 +689,7 @@ class ResponseChecker {
       const key = toText(plan.table.keys[store.firstKey(lease)] as ByteString);
       const text = msg(
         'store/revoke-needs-revision',
-        'at revision {revision} lease {lease} has the key {key}, so that it must make a revision of its own',
+        'at revision {revision} lease {lease} has the key {key}, so revoking it must create a new revision',
         { revision, lease: String(name), key },
       );
       return this.wrong(i, s, about(text));

@@ -214,7 +214,7 @@ function expiry(
     return violation('expiry', watched, time, (context) =>
       msg(
         'v2/early-expiry',
-        'watch of {client} on {key}: it received {event}, but the node written at index {index} was to live until {deadline}, at {time}',
+        'watch of {client} on {key}: it received {event}, but the node written at index {index} should have lived until {deadline}, at {time}',
         { ...context, index: index ?? null, deadline: time(endNs(giver)) },
       ),
     );
@@ -385,11 +385,13 @@ export function difference(event: V2WatchEvent, known: KnownChange): StructuredM
   if (prevNode === null || known.prevNode === null) {
     if (prevNode === known.prevNode) return null;
     return known.prevNode === null
-      ? msg('v2/no-previous-node', 'nothing there before')
-      : msg('v2/other-previous-node', 'another node there before');
+      ? msg('v2/no-previous-node', 'no previous node')
+      : msg('v2/other-previous-node', 'a different previous node');
   }
   const before = nodeDifference(prevNode, known.prevNode);
-  return before === null ? null : msg('v2/previous-node', '{difference} before', { difference: before });
+  return before === null
+    ? null
+    : msg('v2/previous-node', 'a previous node with {difference}', { difference: before });
 }
 
 function nodeDifference(received: V2NodeView, known: V2NodeView): string | null {

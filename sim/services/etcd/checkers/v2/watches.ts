@@ -207,7 +207,7 @@ class V2WatchReader {
       return this.fail('window', 0, atNs, (context) =>
         msg(
           'v2/cleared-without-index',
-          '{watch}: it got the error that its index is cleared, but it requested no index, at {time}',
+          '{watch}: it got an "event index cleared" error, but it requested no index, at {time}',
           context,
         ),
       );
@@ -219,7 +219,7 @@ class V2WatchReader {
       const what: PendingMessage<'watch' | 'time'> = (context) =>
         msg(
           'v2/wrongly-cleared',
-          '{watch}: it got the error that index {waitIndex} is cleared, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
+          '{watch}: it got an "event index cleared" error for index {waitIndex}, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
           { ...context, waitIndex, etcdIndex, oldest },
         );
       return this.fail('window', waitIndex, atNs, what);
@@ -228,7 +228,7 @@ class V2WatchReader {
     const what: PendingMessage<'watch' | 'time'> = (context) =>
       msg(
         'v2/not-cleared',
-        '{watch}: it got no error that index {waitIndex} is cleared, though at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
+        '{watch}: it got no "event index cleared" error for index {waitIndex}, although at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
         { ...context, waitIndex, etcdIndex, oldest },
       );
     return this.fail('window', waitIndex, atNs, what);
@@ -249,10 +249,14 @@ class V2WatchReader {
     const text = formatV2Event(event);
     if (!this.concerns(event, at === 0 && this.isPast(index))) {
       return this.fail('filter', index, atNs, (context) =>
-        msg('v2/outside-range', '{watch}: it received {event}, which is not what it watches, at {time}', {
-          ...context,
-          event: text,
-        }),
+        msg(
+          'v2/outside-range',
+          '{watch}: it received {event}, which does not match the watched key, at {time}',
+          {
+            ...context,
+            event: text,
+          },
+        ),
       );
     }
     const known = this.changes.at(index);
@@ -266,7 +270,7 @@ class V2WatchReader {
     }
     if (index >= this.from) return null;
     const began =
-      this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ', for it began at the one before');
+      this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ' (the first index after the watch began)');
     return this.fail('notBefore', index, atNs, (context) =>
       msg('v2/before-start', '{watch}: it received {event}, before index {index}{note}, at {time}', {
         ...context,
