@@ -25,8 +25,8 @@ export function defineDumpLogs(command: CliCommand): void {
   command
     .explain(
       `Prints the write-ahead log of a member: its files, snapshots, hard state and entries. DIR is a data
-      directory, its member/ or its member/wal. Nothing is changed. Passwords and their hashes are not
-      shown; values of keys are.`,
+      directory, its member/ or its member/wal. Nothing is changed. Passwords and their hashes are
+      hidden, except with --json. The values of keys are always shown.`,
     )
     .argument('<DIR>')
     .option('--from <INDEX>', 'begin with this entry', integer(0))
@@ -151,7 +151,10 @@ function damageLines({ damage }: WalDump, style: Style): string[] {
   return [style(`DAMAGED  ${file} at byte ${grouped(offsetBytes)}`, 'red'), `  ${text}`, `  ${consequence}`];
 }
 
-/** Converts the dump for --json. Data is base64, and ids are hexadecimal as in etcd. */
+/**
+ * Converts the dump for --json. Ids are hexadecimal, as in etcd. Each entry's raw data is included in base64,
+ * without hiding passwords or tokens.
+ */
 function logsJson(dump: LogsDump): unknown {
   const { wal, snaps } = dump;
   const { shown, more } = selected(dump);

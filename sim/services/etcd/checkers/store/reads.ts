@@ -31,7 +31,10 @@ export interface Clash {
   readonly text: StructuredMessage;
 }
 
-/** Checks read results against a store. A method that returns false stores the mismatch in `clash`. */
+/**
+ * Checks read results against the replayed store. When a method returns false, it has stored the mismatch in
+ * `clash`.
+ */
 export class Reads {
   clash: Clash | null = null;
   /** The revision of the store's current state. */
@@ -51,7 +54,9 @@ export class Reads {
     return false;
   }
 
-  /** Fast path for a plain get, using only its columns. */
+  /**
+   * Fast path that checks a simple single-key read directly from the columns, without building its object.
+   */
   plainGet(columns: Columns, i: number, key: number, revision: number): boolean {
     const { store } = this;
     this.revision = revision;
@@ -99,7 +104,7 @@ export class Reads {
   private wrongMore(shown: number, more: boolean): false {
     const text = msg(
       'store/wrong-more-flag',
-      'at revision {revision} {keys} to show, and it reports that there {claim} more',
+      'at revision {revision} {keys} to return, whereas the response says that there {claim} more',
       {
         revision: this.revision,
         keys: keys(shown),
@@ -146,21 +151,29 @@ export class Reads {
       return this.fail(
         -1,
         sureFrom,
-        msg('store/wrong-length', '{keys} in it at revision {revision}, and it returns {length}', {
-          keys: keys(found),
-          revision: this.revision,
-          length: kvs.length,
-        }),
+        msg(
+          'store/wrong-length',
+          '{keys} in the range at revision {revision}, whereas the response has {length}',
+          {
+            keys: keys(found),
+            revision: this.revision,
+            length: kvs.length,
+          },
+        ),
       );
     if (count !== undefined && count !== found)
       return this.fail(
         -1,
         sureFrom,
-        msg('store/wrong-count', '{keys} in it at revision {revision}, and it counts {count}', {
-          keys: keys(found),
-          revision: this.revision,
-          count,
-        }),
+        msg(
+          'store/wrong-count',
+          "{keys} in the range at revision {revision}, whereas the response's count is {count}",
+          {
+            keys: keys(found),
+            revision: this.revision,
+            count,
+          },
+        ),
       );
     const isCut = limit > 0 && found > limit;
     return more === undefined || more === isCut || this.wrongMore(found, more);
@@ -178,7 +191,7 @@ export class Reads {
       if (store.mod[id] !== 0) existing++;
     });
     const at = misplaced(request, kvs, wanted, table, store);
-    const state = msg('store/range-size', 'at revision {revision} {keys} in it', {
+    const state = msg('store/range-size', 'at revision {revision} {keys} in the range', {
       revision: this.revision,
       keys: keys(existing),
     });
@@ -186,7 +199,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-position', "{state}, and {key} can't be the {position} that it shows", {
+        msg('store/wrong-position', "{state}, and {key} can't be the {position} key in the response", {
           state,
           key: toText((kvs[at] as Pair).key),
           position: place(at),
@@ -196,7 +209,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-page-length', '{state}, of which it shows {shown}, and it returns {length}', {
+        msg('store/wrong-page-length', '{state}, so the response should have {shown}, but it has {length}', {
           state,
           shown,
           length: kvs.length,
@@ -206,7 +219,7 @@ export class Reads {
       return this.fail(
         -1,
         0,
-        msg('store/wrong-page-count', '{state}, and it counts {count}', { state, count }),
+        msg('store/wrong-page-count', "{state}, whereas the response's count is {count}", { state, count }),
       );
     const isCut = shown > 0 && wanted.length > shown;
     if (more !== undefined && more !== isCut) return this.wrongMore(wanted.length, more);
@@ -224,7 +237,8 @@ export class Reads {
           key: toText(pair.key),
         }),
       );
-    // This mismatch does not depend on the state.
+    // No state of the store could explain a value in a keys-only response, so `from` is Infinity: no revision
+    // is to blame.
     if (keysOnly && pair.value !== '')
       return this.fail(
         -1,
@@ -238,8 +252,8 @@ export class Reads {
       (!keysOnly && pair.value !== store.value[id])
     ) {
       const sure = store.lastSure[id] as number;
-      // If a write with a response had already overwritten the returned pair, no different choice for an
-      // unclaimed revision can fix the mismatch.
+      // If a completed write had already overwritten the returned pair, the read is stale whichever writes
+      // produced the earlier revisions. So no earlier revision is blamed.
       const isOld = pair.mod_revision !== undefined && pair.mod_revision < sure;
       return this.fail(id, isOld ? this.revision : sure, this.stateAt(name, id));
     }

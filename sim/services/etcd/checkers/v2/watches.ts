@@ -195,8 +195,9 @@ class V2WatchReader {
   }
 
   /**
-   * Checks that error 401 occurs if and only if the wait index has left the event history. Indexes are
-   * consecutive, so the newest one determines the window.
+   * Checks that the watch got error 401 if and only if its wait index is older than etcd's history of the
+   * last 1,000 events. Event indexes are consecutive, so the store's current index determines the oldest
+   * retained event.
    */
   private window(): V2WatchViolation | null {
     const { refused, waitIndex, etcdIndex, callNs, returnNs } = this.watch;
@@ -206,7 +207,7 @@ class V2WatchReader {
       return this.fail('window', 0, atNs, (context) =>
         msg(
           'v2/cleared-without-index',
-          '{watch}: it got the error that its index is cleared, but it requested no index, at {time}',
+          '{watch}: it got an "event index cleared" error, but it requested no index, at {time}',
           context,
         ),
       );
@@ -218,7 +219,7 @@ class V2WatchReader {
       const what: PendingMessage<'watch' | 'time'> = (context) =>
         msg(
           'v2/wrongly-cleared',
-          '{watch}: it got the error that index {waitIndex} is cleared, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
+          '{watch}: it got an "event index cleared" error for index {waitIndex}, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
           { ...context, waitIndex, etcdIndex, oldest },
         );
       return this.fail('window', waitIndex, atNs, what);
@@ -227,15 +228,16 @@ class V2WatchReader {
     const what: PendingMessage<'watch' | 'time'> = (context) =>
       msg(
         'v2/not-cleared',
-        '{watch}: it got no error that index {waitIndex} is cleared, though at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
+        '{watch}: it got no "event index cleared" error for index {waitIndex}, although at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
         { ...context, waitIndex, etcdIndex, oldest },
       );
     return this.fail('window', waitIndex, atNs, what);
   }
 
   /**
-   * Whether the event was served from the event history. There etcd also matches hidden keys, and compares
-   * paths as string prefixes.
+   * Whether an event with this index may have been served from etcd's history of past events rather than
+   * live. When etcd searches that history, it also matches hidden keys, and compares paths as string
+   * prefixes.
    */
   private isPast(index: number): boolean {
     const { waitIndex, etcdIndex } = this.watch;
@@ -247,10 +249,14 @@ class V2WatchReader {
     const text = formatV2Event(event);
     if (!this.concerns(event, at === 0 && this.isPast(index))) {
       return this.fail('filter', index, atNs, (context) =>
-        msg('v2/outside-range', '{watch}: it received {event}, which is not what it watches, at {time}', {
-          ...context,
-          event: text,
-        }),
+        msg(
+          'v2/outside-range',
+          '{watch}: it received {event}, which does not match the watched key, at {time}',
+          {
+            ...context,
+            event: text,
+          },
+        ),
       );
     }
     const known = this.changes.at(index);
@@ -264,7 +270,7 @@ class V2WatchReader {
     }
     if (index >= this.from) return null;
     const began =
-      this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ', for it began at the one before');
+      this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ' (the first index after the watch began)');
     return this.fail('notBefore', index, atNs, (context) =>
       msg('v2/before-start', '{watch}: it received {event}, before index {index}{note}, at {time}', {
         ...context,
@@ -355,7 +361,7 @@ class V2WatchReader {
   /** Reports a change up to index `to` that the watch should have received but did not. */
   private missed(to: number, atNs: number | null = null): V2WatchViolation | null {
     const from = Math.max(this.last + 1, this.from);
-    // The watch's start index is unknown.
+    // No gap can be detected before the first event if the watch's start index is unknown.
     if (this.last === 0 && this.from === 0) return null;
     const left = this.changes.first(from, to, (change) => this.isWanted(change));
     if (left === null) return null;
@@ -389,7 +395,8 @@ class V2WatchReader {
     const { returnNs, stream, events } = this.watch;
     const [first] = events;
     if (returnNs !== null || (!stream && first !== undefined)) return null;
-    // etcd silently stops serving a stream after an event from the event history.
+    // If a streaming watch's first event came from the history of past events, etcd sends it nothing more, so
+    // later events are not missing.
     if (first !== undefined && this.isPast(first.index)) return null;
     const { settled } = this.options;
     return this.missed(settled, events.at(-1)?.atNs ?? this.watch.callNs);
