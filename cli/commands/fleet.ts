@@ -34,6 +34,7 @@ import { formatUpload } from '../fleet/upload.ts';
 import { FleetWorker } from '../fleet/worker.ts';
 import { plural } from '../../sim/api/format.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
+import { attemptsDefault } from '../../sim/search/shrink.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { namesFile } from '../../sim/api/scenario_file.ts';
 
@@ -63,7 +64,7 @@ interface FleetFlags extends RunFlags {
   readonly untilDone?: true;
   readonly name?: string;
   readonly webhook?: string;
-  readonly shrink?: number;
+  readonly shrinkAttempts?: number;
   readonly listen?: string;
   readonly allowHost?: readonly string[];
   readonly out?: string;
@@ -107,7 +108,7 @@ export function defineFleet(command: CliCommand): void {
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')
     .option('--name <NAME>', "this machine's name in reports (default: its host name)")
     .option('--webhook <URL>', 'POST each new failure to this URL (default: DETCD_WEBHOOK)')
-    .option('--shrink <T>', 'wall time for shrinking a failure (default: 1m)', parseDurationMs)
+    .option('--shrink-attempts <N>', `candidate runs for shrinking a failure (default: ${attemptsDefault})`, integer(0, Number.MAX_SAFE_INTEGER))
     .addOptions(dashboardOptions());
   add('status', 'show the progress of the campaigns', showStatus);
   add('report', 'show the failures', showReport)
@@ -231,7 +232,7 @@ async function work(session: Session): Promise<void> {
     machine: flags.name ?? hostname(),
     jobs: flags.jobs ?? availableParallelism(),
     webhook: setting(flags, 'webhook'),
-    shrinkMs: flags.shrink ?? 60_000,
+    shrinkAttempts: flags.shrinkAttempts ?? attemptsDefault,
   };
   if (!/^https?:\/\//.test(settings.webhook ?? 'http://'))
     throw new UsageError('--webhook: expected an address that begins with http:// or https://.');

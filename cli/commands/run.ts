@@ -24,6 +24,7 @@ import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
 import { reproduceCommand } from '../../sim/api/command_lines.ts';
+import { explainModuleState } from '../../sim/api/confirm.ts';
 import { runExitCode } from '../../sim/api/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
 
@@ -69,7 +70,8 @@ interface RunLabels {
 /** Runs, writes the files, and prints the verdict. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
-  const { file, wallMs } = execute(request, !json);
+  const { file: executed, wallMs } = execute(request, !json);
+  const file = explainModuleState(request, executed);
   const { scenario, seed, options, verdict } = file.info;
   const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs]);
   if (flags.history !== undefined) writeHistory(flags.history, request);

@@ -3,14 +3,13 @@ import { availableParallelism } from 'node:os';
 import { printError } from '../../core/serve/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
-import { shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
-import { describeShrunkRun, loadCalls } from '../../sim/search/shrunk_steps.ts';
+import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
+import { describeControlRun, describeShrunkRun, loadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
   type OutputFlags,
   outputOptions,
-  parseDurationMs,
   type RunFlags,
   runOptions,
   saveRun,
@@ -26,14 +25,13 @@ import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts
 import { type LoadedScenario, loadScenario } from '../../sim/api/scenario_file.ts';
 import { ShrinkThreads } from '../../sim/api/shrink_pool.ts';
 
-const defaultBudgetMs = 60_000;
 const jobsMax = 1024;
 
 /** Above this run time, worker threads pay off: they need about this long to start and warm up. */
 const longRunMs = 1000;
 
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
-  readonly time?: number;
+  readonly attempts?: number;
   readonly jobs?: number;
   readonly check?: string;
 }
@@ -46,9 +44,9 @@ export function defineShrink(command: CliCommand): void {
     )
     .argument('<RUN>', 'a trace file, or a scenario with the flags of `detcd run`')
     .option(
-      '--time <T>',
-      'stop after this long and write the best result so far (default: 60s)',
-      parseDurationMs,
+      '--attempts <N>',
+      `try at most N candidate runs, then write the best result so far (default: ${attemptsDefault})`,
+      integer(0, Number.MAX_SAFE_INTEGER),
     )
     .option(
       '--jobs <J>',
@@ -65,9 +63,9 @@ export function defineShrink(command: CliCommand): void {
 function shrinkRun(run: string, flags: ShrinkFlags): number {
   const request = resolveRun('shrink', run, flags);
   const named = userPaths(run, flags);
-  const { jobs, check } = flags;
+  const { jobs, check, attempts = attemptsDefault } = flags;
   const json = flags.json === true;
-  const budget = new Budget(flags.time ?? defaultBudgetMs, 'shrink', !json);
+  const progress = new Budget(Infinity, 'shrink', !json);
   const started = (count: number): ShrinkThreads | undefined =>
     count === 1 ? undefined : new ShrinkThreads(count, request, ownFile(named));
   let threads = jobs === undefined ? undefined : started(jobs);
@@ -76,19 +74,19 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
     const shrunk = shrink(request, {
       // The shrinker reads this after the original run, so `elapsedMs` is then the duration of one run.
       get parallel() {
-        if (!isChosen && budget.elapsedMs > longRunMs) threads = started(availableParallelism());
+        if (!isChosen && progress.elapsedMs > longRunMs) threads = started(availableParallelism());
         isChosen = true;
         return threads;
       },
       ...(check === undefined ? {} : { check }),
-      shouldContinue: () => budget.hasTimeLeft,
+      attempts,
       onRun: ({ tried, pass, current }) =>
-        budget.show(`${sizeText(current)}, ${pass}, ${plural(tried, 'run')}`),
+        progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`),
     });
-    budget.clear();
-    return finish(shrunk, flags, named, budget.elapsedMs);
+    progress.clear();
+    return finish(shrunk, flags, named, progress.elapsedMs);
   } catch (error) {
-    budget.clear();
+    progress.clear();
     if (!(error instanceof ShrinkError)) throw error;
     printError(`detcd shrink: ${error.message}.\n`);
     return exitCodes.failed;
@@ -98,7 +96,6 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
 }
 
 const linesShown = 40;
-const noFaultNeeded = 'No fault and no client is needed to reproduce the violation.';
 
 /** Loads the user's scenario file. Returns null for a built-in scenario. */
 function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly path: string }) | null {
@@ -106,7 +103,7 @@ function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
-  const { file, tried, accepted, exhausted, before, after, violation } = shrunk;
+  const { file, tried, accepted, exhausted, before, after, violation, withoutFaults } = shrunk;
   const { scenario, seed, options } = file.info;
   const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs]);
   const left = describeShrunkRun(file, after);
@@ -118,6 +115,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
       after: { ...sizes(after), operations: loadCalls(file).length },
       left,
       violation,
+      withoutFaults,
       info: file.info,
       files: written,
     });
@@ -136,9 +134,10 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   );
   print(`  ${outcomeText(shrunk)}`);
   print('');
-  for (const line of left.length === 0 ? [noFaultNeeded] : left.slice(0, linesShown)) print(`  ${line}`);
+  for (const line of left.slice(0, linesShown)) print(`  ${line}`);
   if (left.length > linesShown)
     print(`  and ${plural(left.length - linesShown, 'more line')}; see the report`);
+  print(`  ${describeControlRun(shrunk)}`);
   print('');
   print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
   for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written))
@@ -146,14 +145,14 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   return exitCodes.passed;
 }
 
-/** Describes why the search ended: the run is minimal, or the time ran out. */
+/** Describes why the search ended: the run is minimal, or the budget ran out. */
 function outcomeText({ exhausted, accepted }: ShrinkResult): string {
   if (exhausted && accepted === 0)
     return 'The run was already minimal: removing any single part loses the violation.';
   if (exhausted) return 'Nothing more can be removed.';
   return accepted === 0
-    ? 'The time ran out before anything could be removed. Try a longer --time.'
-    : 'The time ran out. A longer --time may shrink the run further.';
+    ? 'The attempts ran out before anything could be removed. Try more --attempts.'
+    : 'The attempts ran out. More --attempts may shrink the run further.';
 }
 
 function sizes(from: ShrinkCase) {

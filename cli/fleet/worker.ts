@@ -38,7 +38,7 @@ export interface WorkerSettings {
   /** Exit when no work is left, instead of waiting for more. */
   readonly untilDone: boolean;
   readonly webhook: string | undefined;
-  readonly shrinkMs: number;
+  readonly shrinkAttempts: number;
   /** Stops the worker and releases its jobs immediately. */
   readonly signal: AbortSignal;
   readonly log: (line: string) => void;
@@ -268,7 +268,7 @@ export class FleetWorker {
         range.scenario,
         ...range.flags,
         `--seed=${failure.seed}`,
-        `--time=${this.settings.shrinkMs}ms`,
+        `--attempts=${this.settings.shrinkAttempts}`,
       ])
       .catch(() => null);
     const newest = history.filter((id) => id > range.build).slice(-1);

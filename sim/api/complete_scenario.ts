@@ -10,9 +10,11 @@ import { layoutOf } from '../run/layout.ts';
 import { discardPromise } from '../run/process.ts';
 import type { CompleteScenario, HistoryModel, Scenario } from '../run/scenario.ts';
 import { useProjectPaths } from '../runtimes/node/project_paths.ts';
+import { watched } from '../world/open_call.ts';
 import { type CallRules, type Script, runUserScript } from '../world/script.ts';
 import { scenarioSchema, withDefaults } from './pure/scenario.ts';
 import { findField, withUserLine } from './user_code.ts';
+import { watchForLoops, watchProperties } from './watchdog.ts';
 
 /**
  * Returns the scenario that the user wrote in `file`, ready to run. Throws UsageError that names the invalid
@@ -20,6 +22,7 @@ import { findField, withUserLine } from './user_code.ts';
  */
 export function completeScenario(given: unknown, file: string): CompleteScenario {
   useProjectPaths();
+  watchForLoops(file);
   const problem = findProblem(scenarioSchema, given);
   if (problem !== null)
     throw new UsageError(`${findField(file, problem.path)}: ${problem.message}`, problem.path);
@@ -38,6 +41,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   const { clientRules } = layoutOf(scenario).primary.service;
   return {
     ...scenario,
+    ...watchProperties(scenario),
     ...(workload && { workload: guardScript(file, workload, clientRules) }),
     ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
     ...(model && { model: guardModel(file, model) }),
@@ -67,7 +71,7 @@ function guardMethods<Holder extends object>(file: string, holder: Holder, names
     if (typeof method !== 'function') continue;
     Reflect.set(copy, name, (...args: unknown[]): unknown => {
       try {
-        return method.apply(holder, args);
+        return watched('property', () => method.apply(holder, args));
       } catch (error) {
         throw withUserLine(file, error);
       }

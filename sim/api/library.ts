@@ -10,7 +10,7 @@ import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
-import { shrink as shrinkRequest } from '../search/shrink.ts';
+import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
@@ -18,6 +18,7 @@ import type { RunFile } from '../trace/codec.ts';
 import type { RunSummary } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { completeScenario } from './complete_scenario.ts';
+import { explainModuleState } from './confirm.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
 import {
@@ -63,15 +64,15 @@ export interface RunOptions extends RunOverrides {
 
 /** Options of `shrink`. */
 export interface ShrinkOptions {
-  /** The limit on wall time (default 60,000). */
-  readonly timeMs?: number;
+  /** The most candidate runs to try (default 500), or Infinity. The same budget gives the same result. */
+  readonly attempts?: number;
   /** The scenario of a trace that is not from the catalogue. */
   readonly scenario?: ScenarioInput;
 }
 
 const runOptionsSchema = overridesSchema.extend({ seed: wholeNumber(0).optional() });
 const shrinkOptionsSchema = z
-  .strictObject({ timeMs: z.number().min(0).or(z.literal(Infinity)), scenario: z.unknown() })
+  .strictObject({ attempts: wholeNumber(0).or(z.literal(Infinity)), scenario: z.unknown() })
   .partial();
 
 /** A finished and checked run. */
@@ -107,7 +108,7 @@ export interface ReplayedRun extends Run {
 export interface ShrunkRun extends Run {
   /** The remaining faults and requests, one per line. */
   readonly steps: readonly string[];
-  /** False if the time ran out. A larger `timeMs` may then give a smaller run. */
+  /** False if the budget ran out. More `attempts` may then give a smaller run. */
   readonly exhausted: boolean;
 }
 
@@ -126,7 +127,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
   const request = { ...resolveRunnable(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  return resultOf(runScenario(request), request, {});
+  return resultOf(explainModuleState(request, runScenario(request)), request, {});
 }
 
 /**
@@ -149,24 +150,20 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
 
 /**
  * Removes faults, requests, clients and time from a failing run while its first violation still reproduces.
- * It stops after `timeMs` of wall time (default 60,000). `failed` and `scenario` are as for `replay`. Throws
- * ShrinkError if the run has no violation, and UsageError for invalid input.
+ * It stops after `attempts` candidate runs (default 500). `failed` and `scenario` are as for `replay`. Throws
+ * ShrinkError if the run has no violation or is not deterministic, and UsageError for invalid input.
  *
  * @example
  * import { run, shrink } from 'detcd';
  *
  * const result = run('./lock.ts', { seed: 7 });
- * if (!result.passed) console.log(shrink(result, { timeMs: 10_000 }).steps.join('\n'));
+ * if (!result.passed) console.log(shrink(result, { attempts: 100 }).steps.join('\n'));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
-  const { timeMs = 60_000, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
+  const { attempts = attemptsDefault, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
-  const untilMs = performance.now() + timeMs;
-  const { file, after, exhausted, violation } = shrinkRequest(request, {
-    shouldContinue: () => performance.now() < untilMs,
-  });
-  const violations = [...new Set([violation, ...file.info.verdict.violations])];
-  return resultOf(file, request, { violations, steps: describeShrunkRun(file, after), exhausted });
+  const { file, after, exhausted } = shrinkRequest(request, { attempts });
+  return resultOf(file, request, { steps: describeShrunkRun(file, after), exhausted });
 }
 
 const { test: jestTest } = globalThis as {

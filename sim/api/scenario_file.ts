@@ -1,22 +1,21 @@
 /**
  * A scenario loaded from a user's file. The file is compiled if necessary, imported and validated. Its
- * checksum is recorded in the trace, because only the same file reproduces the same run.
+ * checksum is recorded in the trace, because only the same file reproduces the same run. Further
+ * instances of it, with fresh module state, come from a bundle (run/reload.ts).
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { url as inspectorUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, extname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { types } from 'node:util';
-import { isMainThread } from 'node:worker_threads';
 import { crc32c } from '../../core/base/crc32c.ts';
-import { packageRoot, startThread } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { UsageError } from '../base/input.ts';
-import { locate } from '../run/location.ts';
-import { callbackCounts } from '../run/process.ts';
+import { setReloader } from '../run/reload.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
+import { hasCallbackProgram } from '../runtimes/callback/callback.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
@@ -26,7 +25,7 @@ import { findLine, isMisuse, withUserLine } from './user_code.ts';
 export interface LoadedScenario {
   readonly scenario: CompleteScenario;
   readonly source: ScenarioSource;
-  /** The path that Node imports: the file itself, or a temporary compiled copy that is deleted at exit. */
+  /** The path of the file's bundle, for `scenarioIn`. It is built on first use, and deleted at exit. */
   readonly module: string;
 }
 
@@ -49,9 +48,18 @@ export function loadScenario(path: string): LoadedScenario {
   const known = loaded.get(absolute);
   if (known !== undefined) return known;
   const source = sourceOf(path, absolute);
-  const module = moduleOf(path, absolute);
-  const scenario = scenarioIn(path, module);
-  const found = { scenario, source, module };
+  let module: string | undefined;
+  const moduleOf = (): string => (module ??= bundled(path, absolute));
+  const scenario = loadsNatively(path)
+    ? reloadable(path, nativeExports(path, absolute), moduleOf)
+    : scenarioIn(path, moduleOf());
+  const found = {
+    scenario,
+    source,
+    get module() {
+      return moduleOf();
+    },
+  };
   loaded.set(absolute, found);
   return found;
 }
@@ -65,49 +73,35 @@ function sourceOf(path: string, absolute: string): ScenarioSource {
   }
 }
 
-/**
- * Returns the scenario that `module` exports. `path` is the file as the user wrote it, for error messages.
- */
+/** Returns the scenario in a bundle. `path` is the file as the user wrote it, for error messages. */
 export function scenarioIn(path: string, module: string): CompleteScenario {
-  const scenario = completeScenario(defaultExport(path, module), path);
+  return reloadable(path, bundledExports(path, module), () => module);
+}
+
+interface Exports {
+  readonly default?: unknown;
+}
+
+function reloadable(path: string, exports: Exports, moduleOf: () => string): CompleteScenario {
+  const scenario = completeScenario(defaultExport(path, exports), path);
   if (catalogue.some(({ name }) => name === scenario.name)) {
     throw new UsageError(
       `${path}: there is a built-in scenario "${scenario.name}": give yours another \`name\`.`,
     );
   }
-  watchForLoops(path);
+  // Bundling takes a second, which a single run can do without, unless its machines need instances too.
+  let isUnused = !Object.values(scenario.machines).some(hasCallbackProgram);
+  setReloader(scenario, () => {
+    if (!isUnused) return completeScenario(defaultExport(path, bundledExports(path, moduleOf())), path);
+    isUnused = false;
+    return scenario;
+  });
   return scenario;
 }
 
-/** The watchdog polls once a second, and reports a callback that is still running after this many polls. */
-const loopSeconds = 5;
-
-/**
- * Installs the hook that the watchdog thread calls to detect an endless loop. Skipped under a debugger,
- * because a breakpoint looks like a loop.
- */
-function watchForLoops(path: string): void {
-  const name = Symbol.for('detcd: look for a loop');
-  if (name in globalThis || inspectorUrl() !== undefined) return;
-  let [last, polls] = [0, 0];
-  const lookForLoop = (): string | null => {
-    const { begun, ended, waiting } = callbackCounts;
-    polls = begun === last && begun > ended && waiting === 0 ? polls + 1 : 0;
-    last = begun;
-    if (polls < loopSeconds) return null;
-    const { location } = locate(new Error().stack);
-    const place = location === undefined ? path : `${location.file}:${location.line}`;
-    return `${place}: a callback has not returned for ${loopSeconds} s. No time passes within one: to wait, use machine.after or client.sleep.`;
-  };
-  Object.assign(globalThis, { [name]: lookForLoop });
-  if (isMainThread) startThread('watchdog').unref();
-}
-
-function defaultExport(path: string, module: string): unknown {
-  const exports = required(path, module);
-  // A CommonJS module may export the scenario as `module.exports` itself.
-  if (exports.default !== undefined || !types.isModuleNamespaceObject(exports))
-    return exports.default ?? exports;
+function defaultExport(path: string, exports: Exports): unknown {
+  // CommonJS that was compiled from an ES module nests its default export.
+  if (exports.default !== undefined) return (exports.default as Exports | null)?.default ?? exports.default;
   const [name] = Object.keys(exports);
   throw new UsageError(
     name === undefined
@@ -116,11 +110,25 @@ function defaultExport(path: string, module: string): unknown {
   );
 }
 
-function required(path: string, module: string): { readonly default?: unknown } {
+const require = createRequire(import.meta.url);
+
+function nativeExports(path: string, absolute: string): Exports {
   // With source maps, errors point to the line that the user wrote.
   if (typeScript.includes(extname(path))) process.setSourceMapsEnabled(true);
+  const exports = evaluated(path, () => require(absolute) as Exports);
+  // The `module.exports` of a CommonJS module is its default export.
+  return types.isModuleNamespaceObject(exports) ? exports : { default: exports };
+}
+
+/** Evaluates the bundled modules again. */
+function bundledExports(path: string, module: string): Exports {
+  process.setSourceMapsEnabled(true);
+  return evaluated(path, () => (require(module) as { readonly default: () => Exports }).default());
+}
+
+function evaluated(path: string, evaluate: () => Exports): Exports {
   try {
-    return createRequire(import.meta.url)(module) as object;
+    return evaluate();
   } catch (error) {
     if (isMisuse(error)) throw withUserLine(path, error);
     const { code } = error as NodeJS.ErrnoException;
@@ -133,17 +141,16 @@ function required(path: string, module: string): { readonly default?: unknown } 
   }
 }
 
-function moduleOf(path: string, absolute: string): string {
-  const extension = extname(absolute);
-  if (javaScript.includes(extension)) return absolute;
+function loadsNatively(path: string): boolean {
+  const extension = extname(path);
+  if (javaScript.includes(extension)) return true;
   if (!typeScript.includes(extension)) {
     const known = [...typeScript, ...javaScript].join(', ');
     throw new UsageError(`${path}: expected a scenario's file to end in ${known}.`);
   }
   // This is `strip` or `transform` if Node can load TypeScript natively.
   const reads = (process.features as { readonly typescript?: string | false }).typescript;
-  if (typeof reads === 'string') return absolute;
-  return bundled(path, absolute);
+  return typeof reads === 'string';
 }
 
 function bundled(path: string, absolute: string): string {

@@ -12,16 +12,17 @@ import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { shrink, ShrinkError } from '../search/shrink.ts';
-import { describeShrunkRun } from '../search/shrunk_steps.ts';
+import { describeControlRun, describeShrunkRun } from '../search/shrunk_steps.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
+import { findDivergence } from './confirm.ts';
 import { plural } from './format.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
-import { differenceLines, writeRunFiles } from './run_files.ts';
+import { writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { callerOf } from './user_code.ts';
 
@@ -37,8 +38,8 @@ export interface SimTestOptions extends RunOverrides {
   readonly file?: string;
   /** The wall-time limit for the whole test (default: 10 s per seed, plus 100 s). */
   readonly timeoutMs?: number;
-  /** Wall time for shrinking a failing seed (default 10,000). */
-  readonly shrinkMs?: number;
+  /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
+  readonly shrinkAttempts?: number;
   /**
    * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or
    * one that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
@@ -46,14 +47,13 @@ export interface SimTestOptions extends RunOverrides {
   readonly finds?: string | ((violation: Violation) => boolean);
 }
 
-const wallMs = z.number().min(0).or(z.literal(Infinity)).optional();
 const optionsSchema = overridesSchema.extend({
   seeds: wholeNumber(0),
   from: wholeNumber(0).optional(),
   goals: z.boolean().optional(),
   file: z.string().optional(),
-  timeoutMs: wallMs,
-  shrinkMs: wallMs,
+  timeoutMs: z.number().min(0).or(z.literal(Infinity)).optional(),
+  shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
   finds: z
     .union([z.string(), plainFunction], "a property id such as 'scenario/check', or a predicate")
     .optional(),
@@ -159,9 +159,10 @@ export async function runSimTest(
       `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has no seeds for this test`,
     );
   }
+  const runSeed = seedRunner();
   for (const seed of seeds) {
     const request = requestFor(scenario, seed, options);
-    const { file, problem } = runSeed(request, seed === seeds[0]);
+    const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options)) return;
       if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
@@ -209,24 +210,25 @@ type SeedOutcome =
 /** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
 const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
 
-/** Runs a seed. The first seed and a failing one run twice, to check that they are deterministic. */
-function runSeed(request: RunRequest, isFirst: boolean): SeedOutcome {
-  try {
-    const file = runScenario(request);
-    const second = !isDebugging() && (isFirst || !file.info.verdict.passed) ? runScenario(request) : file;
-    if (second.info.digest === file.info.digest) return { file, problem: null };
-    return {
-      file,
-      problem: [
-        `Nondeterminism detected: two runs of seed ${request.seed} diverge.`,
-        ...differenceLines(file, second),
-      ],
-    };
-  } catch (error) {
-    if (error instanceof UsageError) return { file: null, problem: [error.message] };
-    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    return { file: null, problem: ['the run threw', ...stack.split('\n')] };
-  }
+/**
+ * Returns a function that runs a test's seeds. The scenario's closures cannot be copied, so it looks for state
+ * that leaks through them: the first seed runs twice, and a failure repeats both its own seed and the first.
+ */
+function seedRunner(): (request: RunRequest) => SeedOutcome {
+  let first: readonly [RunRequest, RunFile] | undefined;
+  return (request) => {
+    try {
+      const file = runScenario(request);
+      if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
+      const problem = findDivergence(request, file) ?? (first === undefined ? null : findDivergence(...first));
+      first ??= [request, file];
+      return problem === null ? { file, problem: null } : { file, problem };
+    } catch (error) {
+      if (error instanceof UsageError) return { file: null, problem: [error.message] };
+      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      return { file: null, problem: ['the run threw', ...stack.split('\n')] };
+    }
+  };
 }
 
 function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
@@ -239,7 +241,7 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
 }
 
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 }: SimTestOptions): string[] {
+function explainFailure(request: RunRequest, file: RunFile, { shrinkAttempts = 50 }: SimTestOptions): string[] {
   const {
     violations: [violation],
     checks,
@@ -251,8 +253,9 @@ function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 
       writeTimeline(file),
     ];
   }
-  const { id, message, location, details } = violation;
-  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkMs);
+  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkAttempts);
+  // The message describes the run that the timeline shows.
+  const { id, message, location, details } = shrunk.file.info.verdict.violations[0] ?? violation;
   return [
     `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
     ...details.map((detail) => detail.message),
@@ -267,27 +270,24 @@ const stepsShownMax = 40;
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
-  shrinkMs: number,
+  attempts: number,
 ): { file: RunFile; lines: string[] } {
-  const untilMs = performance.now() + shrinkMs;
   try {
-    const { file, before, after, violation, exhausted } = shrink(request, {
-      shouldContinue: () => performance.now() < untilMs,
-    });
+    const shrunk = shrink(request, { attempts });
+    const { file, before, after, exhausted } = shrunk;
     const [had = 0, needs = 0] = [before, after].map(
       ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
     );
     const steps = describeShrunkRun(file, after);
     const omitted = steps.splice(stepsShownMax).length;
     if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
-    if (steps.length > 0) steps.push(`then ${violation.message}`);
-    const summary =
-      needs === 0 ? 'It reproduces without any fault.' : `Shrunk to ${needs} of ${plural(had, 'fault')}:`;
-    const lines = [summary, ...steps.map((step) => `  ${step}`)];
+    const lines = [
+      ...(needs === 0 ? [] : [`Shrunk to ${needs} of ${plural(had, 'fault')}:`]),
+      ...steps.map((step) => `  ${step}`),
+      describeControlRun(shrunk),
+    ];
     if (!exhausted)
-      lines.push(
-        `Shrinking ran out of time after ${shrinkMs} ms. A higher \`shrinkMs\` may shrink it further.`,
-      );
+      lines.push(`Shrinking stopped after ${plural(attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`);
     return { file, lines };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.

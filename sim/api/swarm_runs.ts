@@ -20,6 +20,7 @@ import { msg, verbatim, type StructuredMessage } from '../base/message.ts';
 import { createViolation, type Violation } from '../trace/violation.ts';
 import { layoutOf } from '../run/layout.ts';
 import { locate } from '../run/location.ts';
+import { explainModuleState, notReproducible } from './confirm.ts';
 
 export type RunOutcome =
   | { readonly kind: 'result'; readonly result: SwarmResult }
@@ -40,6 +41,8 @@ export class ThreadRunner implements Runner {
   private readonly settings: WorkerSettings;
   private readonly runLimitMs: number;
   private worker: Worker | null = null;
+  /** The failures that have recurred in a new thread, by scenario and signature. */
+  private readonly confirmed = new Set<string>();
 
   /** A run that takes longer than `runLimitMs` of wall time is aborted and counts as failed. */
   constructor(settings: WorkerSettings, runLimitMs: number) {
@@ -47,7 +50,26 @@ export class ThreadRunner implements Runner {
     this.runLimitMs = runLimitMs;
   }
 
-  run(run: SwarmRun): Promise<RunOutcome> {
+  /**
+   * Repeats each new kind of failure in a new thread. If it does not recur there, then an earlier run of this
+   * thread caused it, or the scenario is not deterministic.
+   */
+  async run(run: SwarmRun): Promise<RunOutcome> {
+    const first = await this.runOnce(run);
+    if (first.kind === 'lost' || first.result.passed || run.canary) return first;
+    const key = failureKey(first.result);
+    if (this.confirmed.has(key)) return first;
+    await this.stop();
+    const second = await this.runOnce(run);
+    if (second.kind === 'lost') return second;
+    if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
+      this.confirmed.add(key);
+      return second;
+    }
+    return { kind: 'result', result: brokenResult(run, first.result, notReproducible(run.seed), { wallMs: first.result.wallMs, endedMs: 0 }) };
+  }
+
+  private runOnce(run: SwarmRun): Promise<RunOutcome> {
     const worker = (this.worker ??= startThread('swarm', { workerData: this.settings }));
     const startMs = performance.now();
     return new Promise((resolve) => {
@@ -88,6 +110,10 @@ export class ThreadRunner implements Runner {
     await this.worker?.terminate();
     this.worker = null;
   }
+}
+
+function failureKey({ scenario, failures }: SwarmResult): string {
+  return `${scenario} ${failures[0]?.signature ?? ''}`;
 }
 
 const tickMs = 1000;
@@ -137,7 +163,7 @@ export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunS
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
-    return resultOf(runScenario(request), run.canary, timing());
+    return resultOf(explainModuleState(request, runScenario(request)), run.canary, timing());
   } catch (error) {
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.

@@ -1,7 +1,7 @@
 /**
- * Ends a command whose scenario has a callback that never returns. A blocked thread handles no timers or
+ * Ends a process whose scenario is in an endless loop. A blocked thread handles no timers or
  * messages, but the inspector can still interrupt it. This thread uses the inspector to make the main thread
- * and the workers call `lookForLoop` (scenario_file.ts) on top of their current stack.
+ * and the workers call `lookForLoop` (watchdog.ts) on top of their current stack.
  */
 import { writeSync } from 'node:fs';
 import { Session } from 'node:inspector';
@@ -59,7 +59,8 @@ while (found === null) {
 }
 writeSync(2, `${found}\n`);
 session.connectToMainThread();
-// Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect".
+// Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect". Test runners replace
+// `process.exit`, so this takes its two steps itself.
 session.post('Runtime.evaluate', {
-  expression: 'process.getBuiltinModule("fs").closeSync(2), process.exit(2)',
+  expression: 'process.getBuiltinModule("fs").closeSync(2), process.emit("exit", 2), process.reallyExit(2)',
 });

@@ -17,6 +17,7 @@ import { Kind, logLevelNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';
 import type { Property } from '../trace/violation.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
+import { openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
 import { TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage } from './datagrams.ts';
@@ -91,20 +92,15 @@ export const fullySimulated: Property = {
 };
 
 /**
- * Counts this thread's callbacks. A watchdog that keeps finding the same one open has found an endless loop.
- */
-export const callbackCounts = { begun: 0, ended: 0, waiting: 0 };
-
-/**
  * Runs `wait` with the endless-loop watchdog suspended. Use it for a call that blocks on another thread or
- * process and has its own time limit.
+ * process and has its own time limit, or for a `check` that needs more than 10 s.
  */
 export function withoutWatchdog<Result>(wait: () => Result): Result {
-  callbackCounts.waiting++;
+  openCall.waiting++;
   try {
     return wait();
   } finally {
-    callbackCounts.waiting--;
+    openCall.waiting--;
   }
 }
 
@@ -280,17 +276,14 @@ export class ProcessHost {
   enter(cause: number, callback: () => unknown, name = 'a callback'): void {
     if (this.hasEnded) return;
     this.machine.cause = cause;
-    callbackCounts.begun++;
     try {
-      if (discardPromise(callback()))
+      if (discardPromise(watched('callback', callback)))
         throw new ProgramError(name + ' returned a Promise: it must be synchronous');
     } catch (thrown) {
       const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;
       if (error instanceof UsageError) throw error;
       this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
       this.exit(1);
-    } finally {
-      callbackCounts.ended++;
     }
   }
 }

@@ -41,6 +41,7 @@ import {
   watchLiveness,
   withEvidence,
 } from './properties.ts';
+import { reloaderOf } from './reload.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
 import { World } from './world.ts';
@@ -66,7 +67,9 @@ export function runScenario(
 
 /** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
 export function openRun(request: RunRequest): Run {
-  return deterministic(() => new Run(request));
+  const reload = reloaderOf(request.scenario);
+  const scenario = reload?.() ?? request.scenario;
+  return deterministic(() => new Run({ ...request, scenario }, reload));
 }
 
 /** Shorter than the grace period after a violation, so that no slice runs past an early end. */
@@ -119,7 +122,7 @@ export class Run {
   private woundDown = false;
   private bootOutlastedFaults = false;
 
-  constructor(request: RunRequest) {
+  constructor(request: RunRequest, reload?: () => CompleteScenario) {
     const { scenario, seed, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
@@ -138,6 +141,7 @@ export class Run {
         worldSeed,
         injector,
         parameters: request,
+        reload: () => reload?.().machines[group.name],
         spawn: (runtime, restart) =>
           group.machines.map((number) => new ProcessMachine(world, number, runtime, restart)),
       });

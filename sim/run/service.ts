@@ -102,6 +102,11 @@ export interface ServiceContext extends MachineGroup {
   readonly parameters: RunParameters;
   /** @internal */
   readonly injector: FaultInjector;
+  /**
+   * Returns this service from a new instance of the scenario's modules, if the scenario has a file.
+   * @internal
+   */
+  readonly reload?: () => AnyService | undefined;
   /** Creates all machines of the group, each running one process. The default policy is `on-failure`. */
   readonly spawn: <Running extends Process>(
     runtime: Runtime<Running>,

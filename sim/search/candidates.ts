@@ -1,9 +1,10 @@
 /**
  * The shrinker's search state. A case holds the parts of a run that the shrinker may change. Each candidate
- * case is run, and is accepted only if it has a violation with the same `violationKey`.
+ * case is run, and is accepted only if it has the same violation and its control run has no new one. The
+ * control run of a case is that case without its faults.
  */
 import { assert } from '../../core/base/assert.ts';
-import type { ScheduledFault } from '../faults/schedule.ts';
+import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../trace/run_info.ts';
@@ -89,9 +90,23 @@ export function findViolation({ verdict: { violations } }: RunInfo, target: stri
     : undefined;
 }
 
-export interface SearchHooks {
-  /** Returns false when the time is up. The search then starts no further run. */
-  readonly shouldContinue: () => boolean;
+/**
+ * Whether two violations show the same bug. All strings that one check returns have the same key, and so do
+ * thrown values without a stack. Only their words tell them apart. Words with digits do not count, because
+ * they are values, which change as the run shrinks.
+ */
+function isSameViolation(a: Violation, b: Violation): boolean {
+  const wordsOf = ({ location, messageId, fields: { text } }: Violation): string => {
+    const isUserText = messageId === 'verbatim' || messageId === 'process/uncaught-error';
+    if (location !== undefined || !isUserText || typeof text !== 'string') return '';
+    return [...new Set(text.match(/[\p{L}\p{N}_-]+/gu))].filter((word) => !/\d/.test(word)).join(' ');
+  };
+  return violationKey(a) === violationKey(b) && wordsOf(a) === wordsOf(b);
+}
+
+export interface SearchOptions {
+  /** The most candidates to run. Control runs do not count. */
+  readonly attempts: number;
   /** Called after every run. */
   readonly onRun?: (search: Search) => void;
   /**
@@ -126,25 +141,27 @@ export class Search {
   /** The name of the current pass. */
   pass = '';
   private readonly base: RunRequest;
-  private readonly hooks: SearchHooks;
+  private readonly options: SearchOptions;
   /** The JSON of each rejected candidate. */
   private readonly rejected = new Set<string>();
-  /** Caches the target violation, if any, of each case when it runs without faults. */
-  private readonly controls = new Map<string, Violation | undefined>();
-  private readonly original: ShrinkCase;
+  /** The violations of each control run so far, by the JSON of its case. Null if it threw. */
+  private readonly controls = new Map<string, readonly Violation[] | null>();
+  private readonly original: { readonly case: ShrinkCase; readonly violation: Violation };
 
-  constructor(base: RunRequest, file: RunFile, violation: Violation, hooks: SearchHooks) {
+  constructor(base: RunRequest, file: RunFile, violation: Violation, options: SearchOptions) {
     this.base = base;
     this.file = file;
     this.violation = violation;
     this.target = violationKey(violation);
     this.current = caseOf(file.info);
-    this.original = this.current;
-    this.hooks = hooks;
+    this.original = { case: this.current, violation };
+    this.options = options;
+    this.noteControl(this.current, file.info);
   }
 
+  /** Whether the budget of attempts is used up. */
   get over(): boolean {
-    return !this.hooks.shouldContinue();
+    return this.tried >= this.options.attempts;
   }
 
   /**
@@ -156,10 +173,10 @@ export class Search {
 
   /**
    * Runs candidates in order until one reproduces the violation, and makes that one the current case. Returns
-   * its position, or -1 if none does. The result does not depend on the degree of parallelism.
+   * its position, or -1 if none does. The result does not depend on the degree of parallelism. `allows` can reject a run that reproduces the violation.
    */
-  attemptFirst(candidates: Iterable<ShrinkCase>): number {
-    const { parallel } = this.hooks;
+  attemptFirst(candidates: Iterable<ShrinkCase>, allows: RunFilter = () => true): number {
+    const { parallel } = this.options;
     const now = JSON.stringify(this.current);
     const width = parallel?.width ?? 1;
     let window: Candidate[] = [];
@@ -168,19 +185,19 @@ export class Search {
       position++;
       if (this.over) return -1;
       const key = JSON.stringify(candidate);
-      // Skip candidates that were already rejected or that equal the current case.
-      if (this.rejected.has(key) || key === now) continue;
+      if (key === now || this.rejected.has(key) || window.some((each) => each.key === key)) continue;
       window.push({ candidate, key, position });
-      if (window.length < width) continue;
-      const found = this.tryWindow(window);
+      // A window never reaches past the budget, or more threads would try more candidates.
+      if (window.length < Math.min(width, this.options.attempts - this.tried)) continue;
+      const found = this.tryWindow(window, allows);
       if (found >= 0) return found;
       window = [];
     }
-    return window.length === 0 || this.over ? -1 : this.tryWindow(window);
+    return window.length === 0 ? -1 : this.tryWindow(window, allows);
   }
 
-  private tryWindow(window: readonly Candidate[]): number {
-    const { parallel } = this.hooks;
+  private tryWindow(window: readonly Candidate[], allows: RunFilter): number {
+    const { parallel } = this.options;
     const found =
       parallel === undefined || window.length === 1
         ? this.runOne((window[0] as Candidate).candidate)
@@ -189,46 +206,44 @@ export class Search {
             this.target,
           );
     const tried = window.slice(0, found === null ? window.length : found.position + 1);
+    const last = tried.at(-1) as Candidate;
     this.tried += tried.length;
-    for (const [i, { key }] of tried.entries()) if (i !== found?.position) this.rejected.add(key);
-    const accepted = found === null ? undefined : tried.at(-1);
-    if (found !== null && accepted !== undefined && !this.isSameFailure(accepted.candidate, found.file)) {
-      this.rejected.add(accepted.key);
-      return tried.length < window.length ? this.tryWindow(window.slice(tried.length)) : -1;
-    }
-    if (found !== null && accepted !== undefined) this.accept(accepted.candidate, found.file);
-    this.hooks.onRun?.(this);
-    return accepted?.position ?? -1;
+    const isAccepted = found !== null && allows(found.file) && this.isSameFailure(last.candidate, found.file);
+    for (const each of tried) if (!isAccepted || each !== last) this.rejected.add(each.key);
+    if (isAccepted) this.accept(last.candidate, found.file);
+    this.options.onRun?.(this);
+    if (isAccepted) return last.position;
+    return tried.length < window.length ? this.tryWindow(window.slice(tried.length), allows) : -1;
   }
 
   /**
-   * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So
-   * if the original passes without its faults, a candidate must too. If it fails without them, but with
-   * another string, then the key may cover two bugs, and only the string distinguishes them. The same goes
-   * for a thrown or rejected value that is not an Error, because it has no stack.
+   * A property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. The
+   * candidate's control run then fails too, in a way that the original's control run does not.
    */
   private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
-    const { id, messageId, location, fields } = this.violation;
-    const isThrownValue = messageId === 'process/uncaught-error' && location === undefined;
-    if (!isThrownValue && !/^(?:scenario|always|eventually)\//.test(id)) return true;
-    const control = this.withoutFaults(this.original);
-    if (control === undefined) return this.withoutFaults(candidate) === undefined;
-    const { text } = fields;
+    const { original } = this;
+    const found = findViolation(info, this.target);
+    if (found === undefined || !isSameViolation(found, original.violation)) return false;
+    this.noteControl(candidate, info);
+    const known = this.controlOf(original.case) ?? [];
     return (
-      location !== undefined ||
-      control.fields['text'] === text ||
-      findViolation(info, this.target)?.fields['text'] === text
+      this.controlOf(candidate)?.every((each) => known.some((other) => isSameViolation(each, other))) ?? false
     );
   }
 
-  private withoutFaults(from: ShrinkCase): Violation | undefined {
+  /** A run without faults is its own control run. */
+  private noteControl(from: ShrinkCase, { faultSchedule, verdict }: RunInfo): void {
+    if (faultSchedule.every(isAnnotation))
+      this.controls.set(JSON.stringify({ ...from, faultSchedule: [] }), verdict.violations);
+  }
+
+  /** Returns the violations that a case has without its faults, or null if that run throws. */
+  controlOf(from: ShrinkCase): readonly Violation[] | null {
     const control = { ...from, faultSchedule: [] };
     const key = JSON.stringify(control);
-    if (!this.controls.has(key)) {
-      const file = runCandidate(this.base, control);
-      this.controls.set(key, file === null ? undefined : findViolation(file.info, this.target));
-    }
-    return this.controls.get(key);
+    if (!this.controls.has(key))
+      this.controls.set(key, runCandidate(this.base, control)?.info.verdict.violations ?? null);
+    return this.controls.get(key) ?? null;
   }
 
   private accept(candidate: ShrinkCase, file: RunFile): void {
@@ -248,6 +263,8 @@ export class Search {
       : null;
   }
 }
+
+type RunFilter = (file: RunFile) => boolean;
 
 interface Candidate {
   readonly candidate: ShrinkCase;

@@ -13,6 +13,9 @@
  *     pairs           remove two faults together, such as a crash and its restart
  *     parameters      try each fault's shrink candidates
  *     times           round the times (once, at the end)
+ *
+ * A violation that may be a lack of progress gets only the passes that leave time alone (recovery.ts). The
+ * budget counts candidates, so the result is a function of the run and the budget.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
@@ -22,40 +25,46 @@ import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import {
   activeClients,
-  caseOf,
   isActive,
   loadOf,
   numbersIn,
   type PlacedOperation,
   rangesOf,
   Search,
-  type SearchHooks,
+  runCandidate,
+  type SearchOptions,
   type ShrinkCase,
   withLoad,
 } from './candidates.ts';
-import type { Violation } from '../trace/violation.ts';
+import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
+import { type Violation, violationKey } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 
-/** Thrown when there is nothing to shrink, because the run does not have the requested violation. */
+/** The default budget of the library's `shrink`, the command and the fleet. */
+export const attemptsDefault = 500;
+
+/** Thrown when the run does not have the requested violation, or does not have it every time. */
 export class ShrinkError extends Error {
   override readonly name = 'ShrinkError';
 }
 
-export interface ShrinkOptions extends SearchHooks {
+export interface ShrinkOptions extends SearchOptions {
   /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
 }
 
 export interface ShrinkResult {
-  /** The smallest failing run found. It can be replayed like any other. */
+  /** The smallest failing run found. It can be replayed like any other. `violation` is its first one. */
   readonly file: RunFile;
   readonly violation: Violation;
+  /** The violations that `file` has without its faults. Empty if it has no faults. */
+  readonly withoutFaults: readonly Violation[];
   readonly before: ShrinkCase;
   readonly after: ShrinkCase;
   /** The number of candidates that ran. `accepted` counts those that reproduced the violation. */
   readonly tried: number;
   readonly accepted: number;
-  /** True if a whole round made no progress, so more time would not help. False if the time ran out. */
+  /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
 }
 
@@ -63,20 +72,32 @@ export interface ShrinkResult {
 const pairsMax = 16;
 
 /**
- * Shrinks a failing run while `shouldContinue` returns true. It removes faults, operations, clients and
- * members, shortens the run, and simplifies fault parameters. Each candidate is a full deterministic run, and
- * must have a violation with the same `violationKey`. Throws ShrinkError if the original run has no
- * violation.
+ * Shrinks a failing run. It removes faults, operations, clients and members, shortens the run, and simplifies
+ * fault parameters. Each candidate is a full deterministic run, and must have the same violation. Throws
+ * ShrinkError if the original run has no violation, or if the result does not reproduce.
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
-  const { file, violation } = runFailing(request, options.check);
-  const base = { ...request, faultSchedule: file.info.faultSchedule };
-  const search = new Search(base, file, violation, options);
-  const before = caseOf(file.info);
-  const layout = layoutOf(request.scenario, request);
-  const exhausted = runPasses(search, passesFor(request, layout));
-  const { tried, accepted, current: after } = search;
-  return { file: search.file, violation: search.violation, before, after, tried, accepted, exhausted };
+  const original = runFailing(request, options.check);
+  const base = { ...request, faultSchedule: original.file.info.faultSchedule };
+  const search = new Search(base, original.file, original.violation, options);
+  const before = search.current;
+  const faults = faultsOf(request.scenario);
+  search.pass = 'control';
+  search.attempt({ ...before, faultSchedule: [] });
+  const exhausted = mayBeLackOfProgress(original.violation, request.scenario, before.durationMs)
+    ? shrinkKeepingTime(search, faults, (entry) => isRepair(entry, faults, request.scenario))
+    : shrinkEverything(search, passesFor(request, faults, layoutOf(request.scenario, request)));
+  const { tried, accepted, current: after, violation } = search;
+  const { info, trace } = search.file;
+  if (runCandidate(base, after)?.info.digest !== info.digest)
+    throw new ShrinkError(
+      'the run is not deterministic: does the scenario keep state in a variable outside its programs?',
+    );
+  // Reports and the viewer lead with the first violation.
+  const violations = [...new Set([violation, ...info.verdict.violations])];
+  const file = { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
+  const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : (search.controlOf(after) ?? []);
+  return { file, violation, withoutFaults, before, after, tried, accepted, exhausted };
 }
 
 function runFailing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
@@ -99,8 +120,7 @@ interface Pass {
   readonly run: (search: Search) => void;
 }
 
-function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): readonly Pass[] {
-  const faults = faultsOf(request.scenario);
+function passesFor(request: RunRequest, faults: FaultRegistry, { groups, primary, sizes }: Layout): readonly Pass[] {
   const machines = { faults, others: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
@@ -108,7 +128,7 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
-    { name: 'faultSchedule', run: removeFaults },
+    { name: 'faultSchedule', run: (search) => removeEntries(search, () => true) },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'waits', run: closeGaps },
@@ -125,9 +145,47 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
   return isResizable ? passes : passes.filter(({ name }) => name !== 'members');
 }
 
+/** Times are rounded last, because rounding may make them later. Returns false if the budget ran out. */
+function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
+  if (!runPasses(search, passes)) return false;
+  search.pass = 'times';
+  roundTimes(search);
+  return !search.over;
+}
+
 /**
- * Repeats all passes until a round makes no progress, because one pass can enable another. Times are rounded
- * last, because rounding may make them later. Returns false if the time ran out.
+ * Shrinks a run without changing its length, moving a fault or making one last longer. The workload comes
+ * last, so that less work cannot stand in for a fault. Returns false if the budget ran out.
+ */
+function shrinkKeepingTime(search: Search, faults: FaultRegistry, repairs: EntryFilter): boolean {
+  const isFault: EntryFilter = (entry) => !repairs(entry);
+  const faultPasses: Pass[] = [
+    { name: 'annotations', run: removeAnnotations },
+    { name: 'knobs', run: resetKnobs },
+    { name: 'faultSchedule', run: () => removeEntries(search, isFault) },
+    {
+      name: 'repairs',
+      // A repair may go only if it has nothing left to repair.
+      run: () => removeEntries(search, repairs, ({ trace }) => isSameBehaviour(trace, search.file.trace)),
+    },
+    { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
+  ];
+  if (!runPasses(search, faultPasses)) return false;
+  const { current } = search;
+  const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
+  // If doing nothing violates the property, then so does doing too little, whatever the bug is.
+  if (idle === current || search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false)
+    return true;
+  return runPasses(search, [
+    { name: 'clients', run: removeClients },
+    { name: 'operations', run: endClientsEarly },
+    { name: 'operations', run: removeOperations },
+  ]);
+}
+
+/**
+ * Repeats the passes until a round makes no progress, because one pass can enable another. Returns false if
+ * the budget ran out.
  */
 function runPasses(search: Search, passes: readonly Pass[]): boolean {
   for (let accepted = -1; accepted !== search.accepted;) {
@@ -138,9 +196,7 @@ function runPasses(search: Search, passes: readonly Pass[]): boolean {
       if (search.over) return false;
     }
   }
-  search.pass = 'times';
-  roundTimes(search);
-  return !search.over;
+  return true;
 }
 
 /** Removes all notes and goals at once. They have no effect on the run. */
@@ -156,8 +212,20 @@ function resetKnobs(search: Search): void {
   );
 }
 
-function removeFaults(search: Search): void {
-  removeChunks(search.current.faultSchedule, (rests) => trySchedules(search, rests));
+type EntryFilter = (entry: ScheduledFault) => boolean;
+
+/** Removes as many of the selected entries of the fault schedule as possible. */
+function removeEntries(search: Search, selects: EntryFilter, allows?: (file: RunFile) => boolean): void {
+  removeChunks(search.current.faultSchedule.filter(selects), (rests) => {
+    const { current } = search;
+    const candidates = mapped(rests, (rest) => {
+      const kept = new Set(rest);
+      const faultSchedule = current.faultSchedule.filter((each) => kept.has(each) || !selects(each));
+      return { ...current, faultSchedule };
+    });
+    const position = search.attemptFirst(candidates, allows);
+    return position < 0 ? null : { position, left: search.current.faultSchedule.filter(selects) };
+  });
 }
 
 function removeFaultPairs(search: Search): void {
@@ -490,12 +558,12 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
 }
 
 /** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */
-function simplifyActions(search: Search, faults: FaultRegistry): void {
+function simplifyActions(search: Search, faults: FaultRegistry, selects: EntryFilter = () => true): void {
   for (let i = 0; i < search.current.faultSchedule.length; i++) {
     for (let changed = true; changed && !search.over;) {
       const each = search.current.faultSchedule[i];
       if (each === undefined) return;
-      changed = faults.shrinkCandidates(each).some((action) => replaceAt(search, i, action));
+      changed = selects(each) && faults.shrinkCandidates(each).some((action) => replaceAt(search, i, action));
     }
   }
 }

@@ -8,6 +8,8 @@ import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { formatKnobs } from '../base/format_values.ts';
 import type { ShrinkCase } from './candidates.ts';
+import type { ShrinkResult } from './shrink.ts';
+import { violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 
 /** With more calls than this, the description shows only per-client counts. */
@@ -25,6 +27,14 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
   const knobSettings = formatKnobs(knobs);
   const lines = knobSettings === '' ? timed : [`throughout  ${knobSettings}`, ...timed];
   return listsCalls ? lines : [...lines, ...countedByClient(calls)];
+}
+
+/** States whether the faults are needed, from the shrunk run's control run. */
+export function describeControlRun({ after, violation, withoutFaults }: ShrinkResult): string {
+  if (after.faultSchedule.every(isAnnotation)) return 'It reproduces without any fault.';
+  if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
+  const other = withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];
+  return `Without these faults, the run also fails: ${other?.id}: ${other?.message}`;
 }
 
 interface LoadCall {

@@ -3,6 +3,7 @@
  * with the result, so they do not depend on microtasks.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { watched } from './open_call.ts';
 
 /** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
 export type ScriptWait = Sleep | Until | HostWait;
@@ -106,7 +107,7 @@ export class ScriptRunner {
   wake(nowNs: number): ScriptWait | null {
     const waiting = this.waiting;
     if (waiting === null || !isUntil(waiting)) return this.resume(nowNs, undefined);
-    const holds = waiting.condition();
+    const holds = watched('script', waiting.condition);
     if (!holds && nowNs < this.untilDeadlineNs) return waiting;
     return this.resume(nowNs, holds);
   }
@@ -211,7 +212,7 @@ export function* runUserScript<Subject extends object>(
     const before = trackScript;
     trackScript = track;
     try {
-      return act();
+      return watched('script', act);
     } finally {
       trackScript = before;
     }

@@ -62,8 +62,7 @@ const broken: Pick<EtcdScenario, 'check'> = {
 /** Returns the faults that remain after shrinking a run that fails without any fault. */
 export function leftAfterShrinking(script: (nemesis: EtcdNemesis) => Script): readonly FaultAction[] {
   const scenario = scenarioWith(script, { ...broken, durationMs: 700 });
-  let tries = 60;
-  return shrink({ scenario, seed: '1' }, { shouldContinue: () => tries-- > 0 }).after.faultSchedule;
+  return shrink({ scenario, seed: '1' }, { attempts: 60 }).after.faultSchedule;
 }
 
 export function kindsOf(file: RunFile): string[] {

@@ -199,8 +199,7 @@ describe('a call in the fault schedule', () => {
       },
       { durationMs: 2000, check: () => [broken] },
     );
-    let tries = 40;
-    const shrunk = shrink({ scenario, seed: '1' }, { shouldContinue: () => tries-- > 0 });
+    const shrunk = shrink({ scenario, seed: '1' }, { attempts: 40 });
     expect(shrunk.after.faultSchedule).toEqual([]);
   });
 

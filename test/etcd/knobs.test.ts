@@ -6,7 +6,6 @@ import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/se
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { UsageError } from '../../sim/base/input.ts';
-import type { Search } from '../../sim/search/candidates.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { RandomStream } from '../../sim/world/random.ts';
@@ -69,9 +68,7 @@ describe('knobs', () => {
       seed: '1',
       knobs: { snapshotCount: 10, pageBytes: 1024 },
     };
-    let over = false;
-    const onRun = ({ pass }: Search): void => void (over = pass === 'members');
-    const { after } = shrink(request, { shouldContinue: () => !over, onRun });
+    const { after } = shrink(request, { attempts: 15 });
     expect(after.knobs).toEqual({});
   });
 

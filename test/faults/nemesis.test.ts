@@ -142,7 +142,7 @@ describe("a service's own fault", () => {
   });
 
   it('is shrunk', () => {
-    expect(shrink(request, { shouldContinue: () => true }).file.info.faultSchedule).toMatchObject([
+    expect(shrink(request, { attempts: Infinity }).file.info.faultSchedule).toMatchObject([
       { kind: 'heat', machine: 2, level: 5 },
     ]);
   });

@@ -58,7 +58,7 @@ it('works in a folder without a server, and the dashboard is read-only', async (
   const folder = ownPackage(7);
   expect(detcdIn(folder, 'fleet', 'status').err).toContain('there is no fleet in');
   expect(detcdIn(folder, 'fleet', 'submit', 'mine.mjs', '--seeds', '10')).toMatchObject({ err: '', code: 0 });
-  expect(detcdIn(folder, 'fleet', 'work', '--shrink', '1s').out).toMatch(
+  expect(detcdIn(folder, 'fleet', 'work', '--shrink-attempts', '10').out).toMatch(
     /failure 1[^]*too high[^]*no jobs are left/,
   );
   expect(detcdIn(folder, 'fleet', 'report', '--out', 'site')).toMatchObject({
@@ -98,7 +98,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
       submitted: (...args: string[]) =>
         expect(detcdIn(folder, 'fleet', 'submit', ...args, ...where)).toMatchObject({ err: '', code: 0 }),
       worker: (...args: string[]) =>
-        started(folder, 'work', '--jobs=1', '--until-done', '--shrink=1s', ...args, ...where),
+        started(folder, 'work', '--jobs=1', '--until-done', '--shrink-attempts=10', ...args, ...where),
     };
   }
 

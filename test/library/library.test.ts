@@ -29,7 +29,7 @@ it('run() gives the same run as the CLI', () => {
 it('a failed run is shrunk, saved and replayed', () => {
   const failed = run(mine, { bugs: ['self-counted-at-append'] });
   expect([failed.passed, run(mine).passed]).toEqual([false, true]);
-  const small = shrink(failed, { timeMs: Infinity });
+  const small = shrink(failed, { attempts: Infinity });
   expect(small.summary.traceEvents).toBeLessThan(failed.summary.traceEvents);
   expect(replay(small)).toMatchObject({ passed: false, digest: small.digest, differences: [] });
   const { trace } = failed.save(project({}));

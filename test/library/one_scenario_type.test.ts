@@ -57,7 +57,7 @@ describe.each([
       check: () => 'expected "5 s", got "5000 ms"',
     };
     await expect(
-      runSimTest('a', { seeds: 1, shrinkMs: 100 }, failing, join(project({}), 'a.test.ts')),
+      runSimTest('a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
     ).rejects.toThrow(
       /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It reproduces without any fault[^]*timeline: file:/,
     );

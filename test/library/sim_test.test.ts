@@ -42,7 +42,7 @@ afterEach(() => {
 
 async function failureOf(options: SimTestOptions, given: Scenario = picky): Promise<string> {
   try {
-    await runSimTest('all is well', { shrinkMs: 100, ...options }, given, testPath);
+    await runSimTest('all is well', { shrinkAttempts: 2, ...options }, given, testPath);
     return '';
   } catch (error) {
     return (error as Error).message;
@@ -69,9 +69,9 @@ describe('simTest', () => {
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
 
-  it('reports that shrinking ran out of time', async () => {
-    expect(await failureOf({ seeds: 3, shrinkMs: 0 })).toContain('`shrinkMs`');
-    expect(await failureOf({ seeds: 3, shrinkMs: Infinity })).not.toContain('`shrinkMs`');
+  it('reports that shrinking ran out of attempts', async () => {
+    expect(await failureOf({ seeds: 3, shrinkAttempts: 0 })).toContain('`shrinkAttempts`');
+    expect(await failureOf({ seeds: 3, shrinkAttempts: Infinity })).not.toContain('`shrinkAttempts`');
   });
 
   it('detects state that leaks from one run into the next', async () => {

@@ -101,7 +101,7 @@ function shortened({ line, code, expectedOutput }: Command): string {
     )
     .replace(/detcd compare \w+$/, '$& --seeds 1')
     .replace(/--time \w+/, '--time 2s')
-    .replace(/detcd shrink(?!.*--time)/, '$& --time 3s');
+    .replace(/detcd shrink(?!.*--attempts)/, '$& --attempts 30');
 }
 
 const masked = (text: string): string =>

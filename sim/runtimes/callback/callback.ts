@@ -4,6 +4,7 @@
  *
  * What takes time (a message, a timer, a sync) calls back later. A crash loses the program's memory, its
  * timers and its unfinished syncs. A program must get time, randomness and files from its `Machine` only.
+ * If the scenario has a file, each boot takes the program from a new instance of its modules (run/reload.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -17,7 +18,7 @@ import {
   type ProcessHost,
   type Runtime,
 } from '../../run/process.ts';
-import type { Service } from '../../run/service.ts';
+import type { AnyService, Service } from '../../run/service.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOn } from './files.ts';
 
@@ -115,8 +116,14 @@ export function callback<Running extends Program>(
     ...(namePrefix !== undefined && { namePrefix }),
     hasRoles: true,
     faultsDuringBoot: true,
-    create({ spawn, members }) {
-      const machines = spawn(callbackRuntime(program, members, options));
+    options: { ...options, program },
+    create({ spawn, members, reload }) {
+      const start = (machine: Machine): Running => {
+        const fresh = reload?.();
+        const isFresh = fresh !== undefined && hasCallbackProgram(fresh);
+        return (isFresh ? (fresh.options as { program: typeof program }).program : program)(machine);
+      };
+      const machines = spawn(callbackRuntime(start, members, options));
       return {
         get state() {
           return machines.map(({ isUp, process }, i) => ({
@@ -129,6 +136,11 @@ export function callback<Running extends Program>(
       };
     },
   };
+}
+
+/** Whether `callback` created this service. */
+export function hasCallbackProgram({ kind, options }: AnyService): boolean {
+  return kind === 'callback' && 'program' in Object(options);
 }
 
 const initialStatus: NodeStatus = { role: 'follower' };

@@ -18,7 +18,7 @@ export interface BundleRequest {
   /**
    * - `program`: a function body for a simulated process. It has no imports or exports, and loads built-in
    *   and CommonJS modules through `__detcd` (modules.ts). Its source map expects one line before it.
-   * - `node`: an ES module that imports only built-in modules, `detcd` and `detcd/*`.
+   * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
    * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
    */
   readonly target: 'program' | 'node' | 'browser';

@@ -3,10 +3,10 @@ import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { json } from 'node:stream/consumers';
-import { pathToFileURL } from 'node:url';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
 import { programOptions, toFunctionBody } from './bundler_program.ts';
+import { hoistImports, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
@@ -49,16 +49,7 @@ function targetOptions(
   if (target === 'program') return programOptions(file, new Set(loaded), imported);
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'], sourcemap: false };
-  const url = pathToFileURL(fs.realpathSync(file));
-  return {
-    entryPoints: [file],
-    platform: 'node',
-    // This includes the package's subpaths.
-    external: ['detcd'],
-    sourceRoot: new URL('.', url).href,
-    // Bundled CommonJS needs `require` for built-in modules.
-    banner: { js: `const require = process.getBuiltinModule('module').createRequire(import.meta.url);` },
-  };
+  return scenarioOptions(file);
 }
 
 function formatError({ text, location }: Esbuild.Message): string {
@@ -85,7 +76,8 @@ async function build(request: BundleRequest): Promise<BundleResult> {
       write: false,
     });
     const code = outputFiles.map(({ text }) => text).join('');
-    return { code: request.target === 'program' ? toFunctionBody(code) : code, imported: [...imported] };
+    const adapt = { program: toFunctionBody, node: hoistImports, browser: String }[request.target];
+    return { code: adapt(code), imported: [...imported] };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;

@@ -20,6 +20,7 @@ const prepareMsMax = 120_000;
 
 class WorkerThread {
   isTerminated = false;
+  openSessions = 0;
   /** Ended processes. They are released before the next call, because one can end in the middle of a turn. */
   readonly ended: number[] = [];
   private readonly channel: Channel<WorkerCalls>;
@@ -79,6 +80,12 @@ class WorkerThread {
     }
   }
 
+  /** Ends the thread, which must be idle. */
+  retire(): void {
+    this.isTerminated = true;
+    void this.worker.terminate();
+  }
+
   private terminate(): void {
     this.isTerminated = true;
     this.inspector?.disconnect();
@@ -122,12 +129,24 @@ function awaitDebugger(worker: WorkerCalls, port: string): void {
 let sharedThread: WorkerThread | null = null;
 let sessionCount = 0;
 
+/**
+ * Makes the next run start a new worker, in which no program has run. Does nothing while a run is open, or
+ * under a debugger, which is attached to this worker.
+ */
+export function retireWorker(): void {
+  if (sharedThread?.openSessions === 0 && process.env['DETCD_INSPECT'] === undefined) sharedThread.retire();
+}
+
 /** One run's share of the worker. It does not refer to the run, so that an abandoned run can be collected. */
 export class WorkerSession {
   readonly id = ++sessionCount;
   private readonly thread = (sharedThread =
     sharedThread?.isTerminated === false ? sharedThread : new WorkerThread());
   private isClosed = false;
+
+  constructor() {
+    this.thread.openSessions++;
+  }
 
   /** Throws UsageError if the program has a syntax error or cannot be bundled. */
   compile(file: string): void {
@@ -149,6 +168,7 @@ export class WorkerSession {
   close(): void {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
+    this.thread.openSessions--;
     this.thread.call(turnMsMax, (worker) => worker.closeSession(this.id));
   }
 }

@@ -31,11 +31,11 @@ describe('detcd shrink', () => {
   it('shrinks a trace, lists what remains, and writes a file that replays', () => {
     const failingTrace = join(folder, 'failing.detcd');
     const out = join(folder, 'small');
-    const shrunk = detcdHere('shrink', failingTrace, '--time', '6s', '--out', out);
+    const shrunk = detcdHere('shrink', failingTrace, '--attempts', '40', '--out', out);
     expect(shrunk).toMatchObject({ code: 0, err: '' });
     expect(shrunk.out).toMatch(/before {2}13 faults, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
-    expect(shrunk.out).toMatch(/(Nothing more|time ran out)/);
+    expect(shrunk.out).toMatch(/(Nothing more|attempts ran out)/);
     expect(shrunk.out).toContain(`reproduce   npx detcd replay ${join(out, 'trace.detcd')}`);
     const { info } = read(join(out, 'trace.detcd'));
     expect(info.faultSchedule.length).toBeLessThan(read(failingTrace).info.faultSchedule.length);
@@ -46,7 +46,7 @@ describe('detcd shrink', () => {
 
   it('takes a scenario and a seed, and prints JSON', () => {
     const args = ['shrink', 'recorded-majority-crash', '--seed', '14', '--duration', '14s', ...bug];
-    const { code, out } = detcdHere(...args, '--time', '1s', '--no-out', '--json');
+    const { code, out } = detcdHere(...args, '--attempts', '2', '--no-out', '--json');
     expect(code).toBe(0);
     const report = JSON.parse(out) as {
       before: object;
@@ -61,7 +61,7 @@ describe('detcd shrink', () => {
 
   it('gives the same result with one thread and with three', { timeout: 1_200_000 }, () => {
     const shrunk = (jobs: string) => {
-      const args = ['shrink', join(folder, 'failing.detcd'), '--time', '20m'];
+      const args = ['shrink', join(folder, 'failing.detcd'), '--attempts', '45'];
       const { code, out } = detcdHere(...args, '--no-out', '--json', '--jobs', jobs);
       expect(code).toBe(0);
       return JSON.parse(out) as { tried: number; accepted: number; info: { digest: string } };
@@ -143,7 +143,7 @@ it.each([
   [['shrink', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
   [['shrink', 'nonsense'], 'there is no scenario "nonsense"'],
   [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which already fixes'],
-  [['shrink', 'split-vote', '--time', 'soon'], '--time: expected a time'],
+  [['shrink', 'split-vote', '--attempts', 'many'], '--attempts: expected a whole number'],
   [
     ['shrink', 'split-vote', '--import', 'x'],
     '--import applies only to a trace that `detcd import` recorded',

@@ -28,14 +28,14 @@ function backwards(width: number, windows: number[] = []): ParallelRunner {
 }
 
 describe('candidates that run in parallel', () => {
-  const sequential = shrink(base, { shouldContinue: () => true });
+  const sequential = shrink(base, { attempts: Infinity });
 
   it('give the same result and the same counts as sequential shrinking', () => {
     expect(sequential.after.clients).toBe(1);
     for (const width of [2, 5]) {
       const windows: number[] = [];
       const parallelResult = shrink(base, {
-        shouldContinue: () => true,
+        attempts: Infinity,
         parallel: backwards(width, windows),
       });
       expect(parallelResult.file.info.digest).toBe(sequential.file.info.digest);

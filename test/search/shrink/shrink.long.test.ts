@@ -10,7 +10,7 @@ import { violationKey } from '../../../sim/trace/violation.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 
 const failing: RunRequest = { scenario: tiny, seed: '3', bugs: ['respond-before-fsync'] };
-const always = { shouldContinue: () => true };
+const always = { attempts: Infinity };
 
 function replayed({ file }: ShrinkResult) {
   const { info } = decodeRunFile(encodeRunFile(file));
@@ -91,13 +91,7 @@ describe('a failing run', { timeout: 120_000 }, () => {
   });
 
   it('shrinks deterministically', () => {
-    const few = (): (() => boolean) => {
-      let left = 25;
-      return () => left-- > 0;
-    };
-    const [one, two] = [few(), few()].map((shouldContinue) =>
-      shrink(failing, { shouldContinue: shouldContinue }),
-    );
+    const [one, two] = [25, 25].map((attempts) => shrink(failing, { attempts }));
     expect(one?.file.info.digest).toBe(two?.file.info.digest);
     expect(one?.after).toEqual(two?.after);
   });
@@ -118,8 +112,8 @@ describe('a failing run', { timeout: 120_000 }, () => {
     ]);
   });
 
-  it('is returned unshrunk, and not exhausted, if there is no time', () => {
-    const shrunk = shrink(failing, { shouldContinue: () => false });
+  it('is returned unshrunk, and not exhausted, without attempts', () => {
+    const shrunk = shrink(failing, { attempts: 0 });
     expect(shrunk).toMatchObject({ tried: 0, accepted: 0, exhausted: false });
     expect(shrunk.after).toEqual(shrunk.before);
     expect(shrunk.file.info.verdict.passed).toBe(false);
@@ -128,8 +122,7 @@ describe('a failing run', { timeout: 120_000 }, () => {
   it('keeps the violation of the requested property', () => {
     const { verdict } = runScenario(failing).info;
     const last = verdict.violations.at(-1)?.id ?? '';
-    let left = 5;
-    const shrunk = shrink(failing, { shouldContinue: () => left-- > 0, check: last });
+    const shrunk = shrink(failing, { attempts: 5, check: last });
     expect(shrunk.violation.id).toBe(last);
     expect(() => shrink(failing, { ...always, check: 'no such' })).toThrow(ShrinkError);
   });

@@ -1,0 +1,76 @@
+/**
+ * Confirms a failure before it is reported. A run must be a function of its seed, so a failure that does not
+ * recur in a fresh context says nothing about the program. It shows that state leaks from one run to the next.
+ */
+import { msg } from '../base/message.ts';
+import { reloaderOf } from '../run/reload.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
+import { hasCallbackProgram } from '../runtimes/callback/callback.ts';
+import { retireWorker } from '../runtimes/node/session.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
+import { differenceLines } from './run_files.ts';
+
+/** The violation that replaces the verdict of a seed whose runs differ. */
+export function notReproducible(seed: string): Violation {
+  return createViolation(
+    'run/deterministic',
+    msg('run/diverged', 'Nondeterminism detected: two runs of seed {seed} diverge.', { seed }),
+    0,
+    {
+      details: [
+        msg(
+          'run/state-outside-program',
+          'The usual cause is state outside the program, such as a variable of the test file or a global. Runs and machines share it, and no crash clears it. Declare it inside the program or the script that uses it.',
+        ),
+      ],
+    },
+  );
+}
+
+/** Repeats a run. Returns lines that explain how it differs from `file`, or null if it does not. */
+export function findDivergence(request: RunRequest, file: RunFile): string[] | null {
+  // Node programs share a worker thread, so a failure is repeated in a new one.
+  if (!file.info.verdict.passed) retireWorker();
+  const second = runScenario(request);
+  const isSameTrace = second.info.digest === file.info.digest;
+  if (isSameTrace && outcomeOf(second) === outcomeOf(file)) return null;
+  const { message, details } = notReproducible(request.seed);
+  return [
+    message,
+    ...details.map((detail) => detail.message),
+    ...(isSameTrace ? ['the events are the same, but the verdicts differ'] : differenceLines(file, second)),
+  ];
+}
+
+function outcomeOf({ info: { verdict } }: RunFile): string {
+  return JSON.stringify([verdict.passed, verdict.violations.map(violationKey)]);
+}
+
+/**
+ * Adds a hint to a failure of a callback program that has module state. Its author may expect the machines to
+ * share that state. The test is whether the run changes if they do.
+ */
+export function explainModuleState(request: RunRequest, file: RunFile): RunFile {
+  const { info } = file;
+  const [first, ...others] = info.verdict.violations;
+  const reload = reloaderOf(request.scenario);
+  if (first === undefined || reload === undefined) return file;
+  if (!Object.values(request.scenario.machines).some(hasCallbackProgram)) return file;
+  if (digestOf({ ...request, scenario: reload() }) === info.digest) return file;
+  const hint = msg(
+    'run/module-state',
+    "This run depends on state outside the program's function. A module's variables are a process's memory: each machine has its own, and a restart resets them.",
+  );
+  const violations = [{ ...first, details: [hint, ...first.details] }, ...others];
+  return { ...file, info: { ...info, verdict: { ...info.verdict, violations } } };
+}
+
+/** Null if the run throws. */
+function digestOf(request: RunRequest): string | null {
+  try {
+    return runScenario(request).info.digest;
+  } catch {
+    return null;
+  }
+}

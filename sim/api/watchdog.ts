@@ -1,0 +1,76 @@
+/**
+ * Detects an endless loop in a scenario's code. Once a second, watchdog_thread.ts interrupts each thread that
+ * runs scenarios and makes it call `lookForLoop`, whose stack then has the looping line.
+ */
+import { url as inspectorUrl } from 'node:inspector';
+import { runInThisContext } from 'node:vm';
+import { isMainThread } from 'node:worker_threads';
+import { startThread } from '../../core/serve/config/package_root.ts';
+import { locate } from '../run/location.ts';
+import type { RunState, Scenario } from '../run/scenario.ts';
+import { type CallKind, openCall, watched } from '../world/open_call.ts';
+
+/** A `check` gets longer, because it may search a whole history. */
+const limitSeconds: Readonly<Record<CallKind, number>> = { callback: 5, script: 5, property: 5, check: 10 };
+
+const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
+  callback: (seconds) =>
+    `a callback has not returned for ${seconds} s. No time passes within one: to wait, use machine.after.`,
+  script: (seconds) =>
+    `a nemesis or a workload has not yielded for ${seconds} s. No time passes until it does: to wait, use yield* with sleep.`,
+  property: (seconds) =>
+    `a property or a model has not returned for ${seconds} s. No time passes within one, so it cannot wait.`,
+  check: (seconds) =>
+    `\`check\` has not returned for ${seconds} s. No time passes within it: to wait, use \`eventually\`. If it is only slow, wrap its body in withoutWatchdog.`,
+};
+
+const hookName = Symbol.for('detcd: look for a loop');
+const seen = { call: 0, polls: 0, file: '' };
+
+/**
+ * Starts watching this thread, unless it is under a debugger, where a breakpoint looks like a loop. `file` is
+ * reported if the line is unknown.
+ */
+export function watchForLoops(file: string): void {
+  if (inspectorUrl() !== undefined) return;
+  seen.file = file;
+  // The inspector sees the thread's real global object, not the one of Jest's sandbox.
+  const global = runInThisContext('globalThis') as object;
+  if (isMainThread && !(hookName in global))
+    // A run does not need the watchdog, so it goes on if that thread fails.
+    startThread('watchdog', { execArgv: [] }).on('error', () => undefined).unref();
+  Object.assign(global, { [hookName]: lookForLoop });
+}
+
+/** Returns those of the scenario's `always`, `eventually` and `check` that it has, under the watchdog. */
+export function watchProperties({ always, eventually, check }: Scenario): Pick<Scenario, 'always' | 'eventually' | 'check'> {
+  return {
+    ...(always && { always: mapValues(always, (holds) => watch('property', holds)) }),
+    ...(eventually && {
+      eventually: mapValues(eventually, (each) =>
+        typeof each === 'function' ? watch('property', each) : { ...each, holds: watch('property', each.holds) },
+      ),
+    }),
+    ...(check && { check: watch('check', check) }),
+  };
+}
+
+function watch<Result>(kind: CallKind, call: (state: RunState) => Result): (state: RunState) => Result {
+  return (state) => watched(kind, () => call(state));
+}
+
+function mapValues<Value>(byName: Readonly<Record<string, Value>>, map: (value: Value) => Value): Record<string, Value> {
+  return Object.fromEntries(Object.entries(byName).map(([name, value]) => [name, map(value)]));
+}
+
+function lookForLoop(): string | null {
+  const { kind, number, waiting } = openCall;
+  seen.polls = number === seen.call && waiting === 0 ? seen.polls + 1 : 0;
+  seen.call = number;
+  if (kind === null || seen.polls < limitSeconds[kind]) return null;
+  // The loop may be deep inside a call into detcd. The process is about to exit, so the limit can stay.
+  Error.stackTraceLimit = 100;
+  const { location } = locate(new Error().stack);
+  const place = location === undefined ? seen.file : `${location.file}:${location.line}`;
+  return `${place}: ${problems[kind](limitSeconds[kind])}`;
+}

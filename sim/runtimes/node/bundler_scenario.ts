@@ -1,0 +1,74 @@
+/**
+ * Turns a scenario's file and its own imports into an ES module whose default export evaluates them again at
+ * each call. Built-in modules, detcd and installed packages stay outside, and Node loads them once.
+ */
+import { readFileSync, realpathSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { dirname } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { BuildOptions, Loader, PluginBuild } from 'esbuild-wasm';
+
+const quoted = JSON.stringify;
+
+/** Returns esbuild's options for the scenario `file`. Pass the output to `hoistImports`. */
+export function scenarioOptions(file: string): BuildOptions {
+  const path = realpathSync(file);
+  const url = pathToFileURL(path);
+  return {
+    stdin: { contents: `import * as all from ${quoted(path)}; __detcdExports = all;`, resolveDir: dirname(path) },
+    platform: 'node',
+    // Without esbuild's `module` condition, packages resolve as they do in Node.
+    conditions: [],
+    // This includes the package's subpaths.
+    external: ['detcd'],
+    ignoreAnnotations: true,
+    supported: { 'top-level-await': false },
+    define: { 'import.meta': '__detcdMeta' },
+    sourceRoot: new URL('.', url).href,
+    banner: {
+      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default function () { let __detcdExports;`,
+    },
+    footer: { js: 'return __detcdExports; }' },
+    plugins: [{ name: 'detcd', setup: addHooks }],
+  };
+}
+
+function addHooks(build: PluginBuild): void {
+  build.onResolve({ filter: /^[\w@]/ }, async ({ path: name, kind, resolveDir, pluginData }) => {
+    if (pluginData === 'nested' || isBuiltin(name) || /^detcd(?:\/|$)/.test(name)) return null;
+    const { path } = await build.resolve(name, { kind, resolveDir, pluginData: 'nested' });
+    if (!/[\\/]node_modules[\\/].*\.[cm]?js$/.test(path)) return null;
+    return { path: kind.startsWith('require') ? path : pathToFileURL(path).href, external: true };
+  });
+  build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
+    const text = readFileSync(path, 'utf8').replace(/^#!/, '//');
+    const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
+    return { contents: placeOf(path, text) + text, loader };
+  });
+}
+
+/** Declares where a module is, if it asks. Line numbers stay the same. */
+function placeOf(path: string, text: string): string {
+  const meta = { url: pathToFileURL(path), dirname: dirname(path), filename: path };
+  const names = (['dirname', 'filename'] as const).filter(
+    (name) => text.includes(`__${name}`) && !new RegExp(`(?:const|let|var|import)\\b[^=;\\n]*__${name}`).test(text),
+  );
+  return [
+    ...(text.includes('import.meta') ? [`var __detcdMeta = ${quoted(meta)};`] : []),
+    ...names.map((name) => `var __${name} = ${quoted(meta[name])};`),
+  ].join('');
+}
+
+/**
+ * Moves the import declarations out of the function, to the end of the module, so that the source map stays
+ * valid. The pattern depends on the pinned version of esbuild.
+ */
+export function hoistImports(code: string): string {
+  const imports: string[] = [];
+  const body = code.replaceAll(/^import (?:[^;"]*? from )?"[^"\n]*"(?: with \{[^}]*\})?;$/gm, (declaration) => {
+    imports.push(`${declaration}\n`);
+    return declaration.replaceAll(/[^\n]/g, '');
+  });
+  const end = body.lastIndexOf('//# sourceMappingURL=');
+  return body.slice(0, end) + imports.join('') + body.slice(end);
+}

@@ -1,0 +1,59 @@
+/**
+ * What the shrinker must leave alone, so that it never shortens a system's recovery.
+ *
+ * "At least 40 jobs are done" fails for any program if the run is cut short, or if a machine that was down for
+ * a second now stays down. Such a run has the same violation, but no longer shows the bug:
+ *
+ *     original     kill at 5 s, restart at 6 s, check at 30 s     fails only if the program is stuck
+ *     shorter      kill at 5 s, restart at 6 s, check at 11 s     fails for a correct program, too
+ *     no restart   kill at 5 s,                 check at 30 s     the same: it is down until 20 s
+ *
+ * So if a violation may be a lack of progress, the run keeps its length, and each remaining fault keeps its
+ * start and its end.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import type { FaultRegistry } from '../faults/registry.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
+import { Kind } from '../trace/kinds.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { Violation } from '../trace/violation.ts';
+import { defaultDiskLatency } from '../world/disk/faults.ts';
+import { defaultLinks, type LinkParameters } from '../world/network.ts';
+
+/** Whether more time or more work could have prevented the violation. A `check` can assert anything. */
+export function mayBeLackOfProgress(
+  { id, messageId, atNs, operations }: Violation,
+  { check }: CompleteScenario,
+  durationMs: number,
+): boolean {
+  if (id === 'scenario/check') return messageId !== 'scenario/duplicate';
+  if (/^(?:eventually|workload)\//.test(id)) return true;
+  // It may be one of the reports that `check` returns, and nothing that happened earlier proves it.
+  return check !== undefined && atNs >= durationMs * nsPerMs && operations.length === 0;
+}
+
+/** Whether this entry of a fault schedule ends a fault. */
+export function isRepair(entry: ScheduledFault, faults: FaultRegistry, { links }: CompleteScenario): boolean {
+  if (entry.kind === 'links')
+    return Object.entries({ ...defaultLinks, ...links }).every(
+      ([name, value]) => entry[name as keyof LinkParameters] === value,
+    );
+  if (entry.kind === 'disk')
+    return (
+      !entry.lyingSync &&
+      entry.syncMinNs === defaultDiskLatency.syncMinNs &&
+      entry.syncMeanNs === defaultDiskLatency.syncMeanNs
+    );
+  return faults.isRepair(entry);
+}
+
+/** Whether two runs differ only in their fault events, so that the faults which differ had no effect. */
+export function isSameBehaviour(a: Trace, b: Trace): boolean {
+  for (let i = 0, j = 0; ; i++, j++) {
+    while (i < a.length && a.kinds[i] === Kind.fault) i++;
+    while (j < b.length && b.kinds[j] === Kind.fault) j++;
+    if (i === a.length || j === b.length) return i === a.length && j === b.length;
+    if (a.kinds[i] !== b.kinds[j] || a.lanes[i] !== b.lanes[j] || a.timesNs[i] !== b.timesNs[j]) return false;
+  }
+}
