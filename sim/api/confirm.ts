@@ -5,7 +5,7 @@
 import { msg } from '../base/message.ts';
 import { reloaderOf } from '../run/reload.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
-import { hasCallbackProgram } from '../runtimes/callback/callback.ts';
+import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
@@ -56,7 +56,7 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
   const [first, ...others] = info.verdict.violations;
   const reload = reloaderOf(request.scenario);
   if (first === undefined || reload === undefined) return file;
-  if (!Object.values(request.scenario.machines).some(hasCallbackProgram)) return file;
+  if (!Object.values(request.scenario.machines).some(programOf)) return file;
   if (digestOf({ ...request, scenario: reload() }) === info.digest) return file;
   const hint = msg(
     'run/module-state',

@@ -14,12 +14,13 @@ import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { UsageError } from '../base/input.ts';
 import { setReloader } from '../run/reload.ts';
-import type { CompleteScenario } from '../run/scenario.ts';
-import { hasCallbackProgram } from '../runtimes/callback/callback.ts';
+import type { CompleteScenario, Scenario } from '../run/scenario.ts';
+import { programOf } from '../runtimes/callback/callback.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from './errors.ts';
+import { checkSharedVariables } from './shared_variables.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
 
 export interface LoadedScenario {
@@ -89,10 +90,13 @@ function reloadable(path: string, exports: Exports, moduleOf: () => string): Com
       `${path}: there is a built-in scenario "${scenario.name}": give yours another \`name\`.`,
     );
   }
+  const reload = (): unknown => defaultExport(path, bundledExports(path, moduleOf()));
+  const hasPrograms = Object.values(scenario.machines).some(programOf);
+  if (hasPrograms) checkSharedVariables(path, readFileSync(moduleOf(), 'utf8'), reload() as Scenario);
   // Bundling takes a second, which a single run can do without, unless its machines need instances too.
-  let isUnused = !Object.values(scenario.machines).some(hasCallbackProgram);
+  let isUnused = !hasPrograms;
   setReloader(scenario, () => {
-    if (!isUnused) return completeScenario(defaultExport(path, bundledExports(path, moduleOf())), path);
+    if (!isUnused) return completeScenario(reload(), path);
     isUnused = false;
     return scenario;
   });

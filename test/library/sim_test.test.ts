@@ -83,6 +83,13 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 1 }, { machines: { leaky } })).toContain('Nondeterminism detected');
   });
 
+  it('detects state that only the check leaks, even if the failing seed repeats itself', async () => {
+    let runs = 0;
+    const message = await failureOf({ seeds: 5 }, { ...picky, check: () => ++runs < 4 });
+    expect(message).toContain('two runs of seed 1 diverge');
+    expect(message).toContain('state outside the program');
+  });
+
   it('runs new seeds, and leaves no file behind when all is well', async () => {
     expect(await failureOf({ seeds: 3, from: 4, goals: false })).toBe('');
     expect(started).toEqual(['4', '5', '6']);
@@ -97,7 +104,7 @@ describe('simTest', () => {
 
   it('stops at the first failure, prints how to reproduce it, and saves the seed', async () => {
     const message = await failureOf({ seeds: 10 });
-    expect(started).toEqual(['1', '2', '3']);
+    expect(started).toEqual(['1', '2', '3', '1', '3']);
     expect(message).toContain('picky seed 3: scenario/check: there was a three');
     expect(message).toMatch(/reproduce: DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
     expect(message).not.toContain('npx detcd run');

@@ -107,6 +107,6 @@ describe('shrinking keeps the fault and the bug', () => {
   it.each(Object.entries(checks))('%s', (_, check) => {
     const small = shrink(run(scenario({ ...base, nemesis: bounce, check })));
     expect(small.violations[0]?.message).toBe('data lost');
-    expect(small.faultSchedule).toMatchObject([{ kind: 'crash' }]);
+    expect(small.faultSchedule).toMatchObject([{ kind: 'crash' }, { kind: 'restart' }]);
   });
 });

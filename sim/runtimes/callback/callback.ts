@@ -119,9 +119,8 @@ export function callback<Running extends Program>(
     options: { ...options, program },
     create({ spawn, members, reload }) {
       const start = (machine: Machine): Running => {
-        const fresh = reload?.();
-        const isFresh = fresh !== undefined && hasCallbackProgram(fresh);
-        return (isFresh ? (fresh.options as { program: typeof program }).program : program)(machine);
+        const fresh = programOf(reload?.()) as typeof program | undefined;
+        return (fresh ?? program)(machine);
       };
       const machines = spawn(callbackRuntime(start, members, options));
       return {
@@ -138,9 +137,9 @@ export function callback<Running extends Program>(
   };
 }
 
-/** Whether `callback` created this service. */
-export function hasCallbackProgram({ kind, options }: AnyService): boolean {
-  return kind === 'callback' && 'program' in Object(options);
+/** Returns the function that was passed to `callback`, or undefined for another kind of service. */
+export function programOf(service: AnyService | undefined): unknown {
+  return service?.kind === 'callback' ? Reflect.get(Object(service.options), 'program') : undefined;
 }
 
 const initialStatus: NodeStatus = { role: 'follower' };
