@@ -3,7 +3,16 @@
  * pass without its faults unless it has none.
  */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -34,7 +43,10 @@ test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_
   const cwd = scenarioFolder(name);
   const file = `./${name}.scenario.ts`;
   const detcd = (...args: string[]) => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [bin, ...args, '--json'], { cwd, encoding: 'utf8' });
+    const { status, stdout, stderr } = spawnSync(process.execPath, [bin, ...args, '--json'], {
+      cwd,
+      encoding: 'utf8',
+    });
     expect(stdout, stderr).not.toBe('');
     return { status, ...JSON.parse(stdout) };
   };
@@ -51,5 +63,11 @@ test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_
   expect(replayed).toMatchObject({ status: 1, same: true });
   expect(replayed.verdict.violations).toContainEqual(shrunk.violation);
 
-  if (shrunk.after.faults > 0) expect(detcd('fork', ...trace, '--at', '0s', '--rest', 'nothing', '--no-out').status).toBe(0);
+  if (shrunk.after.faults === 0) return;
+  // A replay applies the schedule in the trace's header, so emptying it gives the run without faults.
+  spawnSync(process.execPath, [bin, 'convert', 'shrunk/trace.detcd', 'control.jsonl'], { cwd });
+  const control = join(cwd, 'control.jsonl');
+  const schedule = `"faultSchedule":${JSON.stringify(shrunk.info.faultSchedule)}`;
+  writeFileSync(control, readFileSync(control, 'utf8').replace(schedule, '"faultSchedule":[]'));
+  expect(detcd('replay', control, '--scenario', file).verdict).toMatchObject({ passed: true });
 });

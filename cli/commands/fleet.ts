@@ -108,7 +108,11 @@ export function defineFleet(command: CliCommand): void {
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')
     .option('--name <NAME>', "this machine's name in reports (default: its host name)")
     .option('--webhook <URL>', 'POST each new failure to this URL (default: DETCD_WEBHOOK)')
-    .option('--shrink-attempts <N>', `candidate runs for shrinking a failure (default: ${attemptsDefault})`, integer(0, Number.MAX_SAFE_INTEGER))
+    .option(
+      '--shrink-attempts <N>',
+      `candidate runs for shrinking a failure (default: ${attemptsDefault})`,
+      integer(0, Number.MAX_SAFE_INTEGER),
+    )
     .addOptions(dashboardOptions());
   add('status', 'show the progress of the campaigns', showStatus);
   add('report', 'show the failures', showReport)

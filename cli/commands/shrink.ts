@@ -137,7 +137,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   for (const line of left.slice(0, linesShown)) print(`  ${line}`);
   if (left.length > linesShown)
     print(`  and ${plural(left.length - linesShown, 'more line')}; see the report`);
-  print(`  ${describeControlRun(shrunk)}`);
+  print(wrapped(describeControlRun(shrunk), '  '));
   print('');
   print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
   for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written))

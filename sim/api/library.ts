@@ -160,7 +160,11 @@ export function replay(recorded: Run | string, scenario?: ScenarioInput): Replay
  * if (!result.passed) console.log(shrink(result, { attempts: 100 }).steps.join('\n'));
  */
 export function shrink(failed: Run | string, options: ShrinkOptions = {}): ShrunkRun {
-  const { attempts = attemptsDefault, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
+  const { attempts = attemptsDefault, scenario } = checkInput(
+    shrinkOptionsSchema,
+    options,
+    'shrink() options',
+  );
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const { file, after, exhausted } = shrinkRequest(request, { attempts });
   return resultOf(file, request, { steps: describeShrunkRun(file, after), exhausted });

@@ -220,7 +220,8 @@ function seedRunner(): (request: RunRequest) => SeedOutcome {
     try {
       const file = runScenario(request);
       if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
-      const problem = findDivergence(request, file) ?? (first === undefined ? null : findDivergence(...first));
+      const problem =
+        findDivergence(request, file) ?? (first === undefined ? null : findDivergence(...first));
       first ??= [request, file];
       return problem === null ? { file, problem: null } : { file, problem };
     } catch (error) {
@@ -241,7 +242,11 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
 }
 
 /** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-function explainFailure(request: RunRequest, file: RunFile, { shrinkAttempts = 50 }: SimTestOptions): string[] {
+function explainFailure(
+  request: RunRequest,
+  file: RunFile,
+  { shrinkAttempts = 50 }: SimTestOptions,
+): string[] {
   const {
     violations: [violation],
     checks,
@@ -287,7 +292,9 @@ function shrinkFailure(
       describeControlRun(shrunk),
     ];
     if (!exhausted)
-      lines.push(`Shrinking stopped after ${plural(attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`);
+      lines.push(
+        `Shrinking stopped after ${plural(attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
+      );
     return { file, lines };
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.

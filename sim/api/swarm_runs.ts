@@ -66,7 +66,13 @@ export class ThreadRunner implements Runner {
       this.confirmed.add(key);
       return second;
     }
-    return { kind: 'result', result: brokenResult(run, first.result, notReproducible(run.seed), { wallMs: first.result.wallMs, endedMs: 0 }) };
+    return {
+      kind: 'result',
+      result: brokenResult(run, first.result, notReproducible(run.seed), {
+        wallMs: first.result.wallMs,
+        endedMs: 0,
+      }),
+    };
   }
 
   private runOnce(run: SwarmRun): Promise<RunOutcome> {

@@ -38,17 +38,25 @@ export function watchForLoops(file: string): void {
   const global = runInThisContext('globalThis') as object;
   if (isMainThread && !(hookName in global))
     // A run does not need the watchdog, so it goes on if that thread fails.
-    startThread('watchdog', { execArgv: [] }).on('error', () => undefined).unref();
+    startThread('watchdog', { execArgv: [] })
+      .on('error', () => undefined)
+      .unref();
   Object.assign(global, { [hookName]: lookForLoop });
 }
 
 /** Returns those of the scenario's `always`, `eventually` and `check` that it has, under the watchdog. */
-export function watchProperties({ always, eventually, check }: Scenario): Pick<Scenario, 'always' | 'eventually' | 'check'> {
+export function watchProperties({
+  always,
+  eventually,
+  check,
+}: Scenario): Pick<Scenario, 'always' | 'eventually' | 'check'> {
   return {
     ...(always && { always: mapValues(always, (holds) => watch('property', holds)) }),
     ...(eventually && {
       eventually: mapValues(eventually, (each) =>
-        typeof each === 'function' ? watch('property', each) : { ...each, holds: watch('property', each.holds) },
+        typeof each === 'function'
+          ? watch('property', each)
+          : { ...each, holds: watch('property', each.holds) },
       ),
     }),
     ...(check && { check: watch('check', check) }),
@@ -59,7 +67,10 @@ function watch<Result>(kind: CallKind, call: (state: RunState) => Result): (stat
   return (state) => watched(kind, () => call(state));
 }
 
-function mapValues<Value>(byName: Readonly<Record<string, Value>>, map: (value: Value) => Value): Record<string, Value> {
+function mapValues<Value>(
+  byName: Readonly<Record<string, Value>>,
+  map: (value: Value) => Value,
+): Record<string, Value> {
   return Object.fromEntries(Object.entries(byName).map(([name, value]) => [name, map(value)]));
 }
 

@@ -120,7 +120,11 @@ interface Pass {
   readonly run: (search: Search) => void;
 }
 
-function passesFor(request: RunRequest, faults: FaultRegistry, { groups, primary, sizes }: Layout): readonly Pass[] {
+function passesFor(
+  request: RunRequest,
+  faults: FaultRegistry,
+  { groups, primary, sizes }: Layout,
+): readonly Pass[] {
   const machines = { faults, others: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
@@ -174,7 +178,10 @@ function shrinkKeepingTime(search: Search, faults: FaultRegistry, repairs: Entry
   const { current } = search;
   const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
   // If doing nothing violates the property, then so does doing too little, whatever the bug is.
-  if (idle === current || search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false)
+  if (
+    idle === current ||
+    search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false
+  )
     return true;
   return runPasses(search, [
     { name: 'clients', run: removeClients },

@@ -33,7 +33,8 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
 export function describeControlRun({ after, violation, withoutFaults }: ShrinkResult): string {
   if (after.faultSchedule.every(isAnnotation)) return 'It reproduces without any fault.';
   if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
-  const other = withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];
+  const other =
+    withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];
   return `Without these faults, the run also fails: ${other?.id}: ${other?.message}`;
 }
 

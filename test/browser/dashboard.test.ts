@@ -34,7 +34,11 @@ describePage('the dashboard of a swarm', (stage) => {
       'a.js': 'console.log("hello"); process.exit(3)',
       'mine.mjs': `import { node } from 'detcd'; export default { machines: { app: node('./a.js') } }`,
     });
-    for (const line of ['submit mine.mjs --seeds 2', 'work --shrink-attempts 10 --name here', 'report --out site'])
+    for (const line of [
+      'submit mine.mjs --seeds 2',
+      'work --shrink-attempts 10 --name here',
+      'report --out site',
+    ])
       detcdIn(folder, 'fleet', ...line.split(' '));
     const { page, errors } = await stage.browser.open(stage.home);
     await page.route('**/site/**', (route) =>

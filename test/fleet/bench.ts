@@ -51,7 +51,14 @@ try {
   const ending = new AbortController();
   setMaxListeners(0, ending.signal);
   const log = (line: string): unknown => line.endsWith('passed') || print(line);
-  const settings = { jobs: 1, untilDone: false, webhook: undefined, shrinkAttempts: 0, signal: ending.signal, log };
+  const settings = {
+    jobs: 1,
+    untilDone: false,
+    webhook: undefined,
+    shrinkAttempts: 0,
+    signal: ending.signal,
+    log,
+  };
   const workspace = { unpack: () => Promise.resolve({ swarm } as unknown as UnpackedBuild) };
   const working = Array.from({ length: workers }, (_, at) =>
     new FleetWorker(db, workspace, { ...settings, machine: `m${at}` }).work(),

@@ -28,11 +28,15 @@ it('simTest reports the line of an invariant that never returns', () => {
       simTest('loops', { seeds: 1, ${machines},
         always: { stuck() { for (;;); } } });`,
   });
-  const { status, stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
-    cwd,
-    encoding: 'utf8',
-    timeout: 180_000,
-  });
+  const { status, stderr } = spawnSync(
+    process.execPath,
+    [join(root, 'node_modules/vitest/vitest.mjs'), 'run'],
+    {
+      cwd,
+      encoding: 'utf8',
+      timeout: 180_000,
+    },
+  );
   expect(stderr).toContain('loops.test.ts:4: ');
   expect(status).toBe(1);
 });

@@ -47,7 +47,8 @@ it('a store in a module variable fails alike in a swarm and alone, and the repor
 
 it('every machine, boot and run has its own instance of each module, which knows its own path', () => {
   const folder = project({
-    'counter.cjs': 'let count = 0; module.exports = () => `${++count} ${require("node:path").basename(__filename)}`;',
+    'counter.cjs':
+      'let count = 0; module.exports = () => `${++count} ${require("node:path").basename(__filename)}`;',
     'program.mjs': `import next from './counter.cjs';
       import {
         name,

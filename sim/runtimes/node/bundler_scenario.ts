@@ -15,7 +15,10 @@ export function scenarioOptions(file: string): BuildOptions {
   const path = realpathSync(file);
   const url = pathToFileURL(path);
   return {
-    stdin: { contents: `import * as all from ${quoted(path)}; __detcdExports = all;`, resolveDir: dirname(path) },
+    stdin: {
+      contents: `import * as all from ${quoted(path)}; __detcdExports = all;`,
+      resolveDir: dirname(path),
+    },
     platform: 'node',
     // Without esbuild's `module` condition, packages resolve as they do in Node.
     conditions: [],
@@ -51,7 +54,8 @@ function addHooks(build: PluginBuild): void {
 function placeOf(path: string, text: string): string {
   const meta = { url: pathToFileURL(path), dirname: dirname(path), filename: path };
   const names = (['dirname', 'filename'] as const).filter(
-    (name) => text.includes(`__${name}`) && !new RegExp(`(?:const|let|var|import)\\b[^=;\\n]*__${name}`).test(text),
+    (name) =>
+      text.includes(`__${name}`) && !new RegExp(`(?:const|let|var|import)\\b[^=;\\n]*__${name}`).test(text),
   );
   return [
     ...(text.includes('import.meta') ? [`var __detcdMeta = ${quoted(meta)};`] : []),
@@ -65,10 +69,13 @@ function placeOf(path: string, text: string): string {
  */
 export function hoistImports(code: string): string {
   const imports: string[] = [];
-  const body = code.replaceAll(/^import (?:[^;"]*? from )?"[^"\n]*"(?: with \{[^}]*\})?;$/gm, (declaration) => {
-    imports.push(`${declaration}\n`);
-    return declaration.replaceAll(/[^\n]/g, '');
-  });
+  const body = code.replaceAll(
+    /^import (?:[^;"]*? from )?"[^"\n]*"(?: with \{[^}]*\})?;$/gm,
+    (declaration) => {
+      imports.push(`${declaration}\n`);
+      return declaration.replaceAll(/[^\n]/g, '');
+    },
+  );
   const end = body.lastIndexOf('//# sourceMappingURL=');
   return body.slice(0, end) + imports.join('') + body.slice(end);
 }
