@@ -3,23 +3,20 @@
  * checksum is recorded in the trace, because only the same file reproduces the same run. Further
  * instances of it, with fresh module state, come from a bundle (run/reload.ts).
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { basename, extname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename, extname, resolve } from 'node:path';
 import { types } from 'node:util';
 import { crc32c } from '../../core/base/crc32c.ts';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { UsageError } from '../base/input.ts';
 import { setReloader } from '../run/reload.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
-import { bundle } from '../runtimes/node/bundler.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from './errors.ts';
+import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
 
@@ -50,7 +47,7 @@ export function loadScenario(path: string): LoadedScenario {
   if (known !== undefined) return known;
   const source = sourceOf(path, absolute);
   let module: string | undefined;
-  const moduleOf = (): string => (module ??= bundled(path, absolute));
+  const moduleOf = (): string => (module ??= writeBundle(path, absolute));
   const scenario = loadsNatively(path)
     ? reloadable(path, nativeExports(path, absolute), moduleOf)
     : scenarioIn(path, moduleOf());
@@ -126,7 +123,7 @@ function nativeExports(path: string, absolute: string): Exports {
 
 /** Evaluates the bundled modules again. */
 function bundledExports(path: string, module: string): Exports {
-  process.setSourceMapsEnabled(true);
+  useSourceMaps();
   return evaluated(path, () => (require(module) as { readonly default: () => Exports }).default());
 }
 
@@ -155,17 +152,4 @@ function loadsNatively(path: string): boolean {
   // This is `strip` or `transform` if Node can load TypeScript natively.
   const reads = (process.features as { readonly typescript?: string | false }).typescript;
   return typeof reads === 'string';
-}
-
-function bundled(path: string, absolute: string): string {
-  const result = bundle({ file: absolute, target: 'node' });
-  if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
-  const folder = mkdtempSync(join(tmpdir(), 'detcd-scenario-'));
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
-  // The scenario must share this process's detcd, so the package is linked instead of bundled.
-  mkdirSync(join(folder, 'node_modules'));
-  symlinkSync(fileURLToPath(packageRoot), join(folder, 'node_modules', 'detcd'), 'junction');
-  const out = join(folder, 'scenario.mjs');
-  writeFileSync(out, result.code);
-  return out;
 }

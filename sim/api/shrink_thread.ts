@@ -14,7 +14,7 @@ export interface ShrinkWorkerData {
    */
   readonly base: Omit<RunRequest, 'scenario'>;
   readonly scenario: string;
-  /** The scenario's path as the user wrote it, and the module to import. Null for a built-in scenario. */
+  /** The scenario's path as the user wrote it, and its bundle. Null for a built-in scenario. */
   readonly file: { readonly path: string; readonly module: string } | null;
   readonly port: MessagePort;
   /** A counter of results that all threads share. The main thread waits on it with `Atomics.wait`. */

@@ -158,7 +158,7 @@ export interface RunSettings {
 
 export interface WorkerSettings extends RunSettings {
   /**
-   * The scenarios that are not built in: the name, the path as the user wrote it, and the module to import.
+   * The scenarios that are not built in: the name, the path as the user wrote it, and its bundle.
    */
   readonly files: readonly { readonly name: string; readonly path: string; readonly module: string }[];
 }

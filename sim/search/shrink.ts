@@ -82,8 +82,6 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(base, original.file, original.violation, options);
   const before = search.current;
   const faults = faultsOf(request.scenario);
-  search.pass = 'control';
-  search.attempt({ ...before, faultSchedule: [] });
   const exhausted = mayBeLackOfProgress(original.violation, request.scenario, before.durationMs)
     ? shrinkKeepingTime(search, faults, (entry) => isRepair(entry, faults, request.scenario))
     : shrinkEverything(search, passesFor(request, faults, layoutOf(request.scenario, request)));
@@ -164,6 +162,7 @@ function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
 function shrinkKeepingTime(search: Search, faults: FaultRegistry, repairs: EntryFilter): boolean {
   const isFault: EntryFilter = (entry) => !repairs(entry);
   const faultPasses: Pass[] = [
+    { name: 'faultSchedule', run: () => search.attempt({ ...search.current, faultSchedule: [] }) },
     { name: 'annotations', run: removeAnnotations },
     { name: 'knobs', run: resetKnobs },
     { name: 'faultSchedule', run: () => removeEntries(search, isFault) },

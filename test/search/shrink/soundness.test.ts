@@ -3,7 +3,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/api/complete_scenario.ts';
-import { callback, type Nemesis, type Scenario, type Script } from '../../../sim/api/library.ts';
+import {
+  callback,
+  type Client,
+  type Nemesis,
+  type RunState,
+  type Scenario,
+  type Script,
+} from '../../../sim/api/library.ts';
 import { readRunFile } from '../../../sim/api/run_files.ts';
 import { recordedRequest } from '../../../sim/api/run_request.ts';
 import { runSimTest } from '../../../sim/api/sim_test.ts';
@@ -61,7 +68,7 @@ const lacksProgress: Record<string, Scenario> = {
   },
   'too few responses': {
     clients: 1,
-    *workload(client) {
+    *workload(client: Client) {
       for (let i = 0; i < 20; i++) {
         const { status } = yield* client.request(1, 'ping', { timeoutMs: 100 });
         if (status === 'ok') client.note('ok', i);
@@ -150,7 +157,10 @@ it("simTest's message describes the run that it links to", async () => {
   const test = runSimTest(
     'works',
     { seeds: 1 },
-    { ...base, check: ({ logs }) => logs('worked').length > 40 || `only ${logs('worked').length} jobs` },
+    {
+      ...base,
+      check: ({ logs }: RunState) => logs('worked').length > 40 || `only ${logs('worked').length} jobs`,
+    },
     join(project({}), 'linked.test.ts'),
   );
   const message = await test.then(String, (error: Error) => error.message);

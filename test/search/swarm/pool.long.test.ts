@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
+import { writeBundle } from '../../../sim/api/scenario_bundle.ts';
 import { runOne, ThreadRunner } from '../../../sim/api/swarm_runs.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { installIn, writeJavaScript } from './my_scenario.ts';
@@ -18,8 +19,8 @@ const sizes = { members: 3, clients: 2, durationMs: 1000, bugs: [] } as const;
 const named = (scenario: string) => ({ scenario, seed: '1', canary: false });
 
 function settings(name: string, nemesis: string) {
-  const module = writeJavaScript(folder, name, nemesis);
-  return { ...sizes, files: [{ name, path: module, module }] };
+  const path = writeJavaScript(folder, name, nemesis);
+  return { ...sizes, files: [{ name, path, module: writeBundle(path, path) }] };
 }
 
 describe('a thread', () => {

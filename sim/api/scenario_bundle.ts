@@ -1,0 +1,57 @@
+/** The temporary bundles from which scenario files are evaluated again, and their stack traces. */
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { findSourceMap } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { UsageError } from '../base/input.ts';
+import { bundle } from '../runtimes/node/bundler.ts';
+
+let folder: string | undefined;
+let bundleCount = 0;
+
+/**
+ * Bundles a scenario's file, and returns the path of the result, which is deleted at exit. Throws UsageError
+ * that names the file by `path`, as the user wrote it.
+ */
+export function writeBundle(path: string, absolute: string): string {
+  const result = bundle({ file: absolute, target: 'node' });
+  if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
+  const out = join((folder ??= createFolder()), `${++bundleCount}.scenario-bundle.mjs`);
+  writeFileSync(out, result.code);
+  return out;
+}
+
+function createFolder(): string {
+  const created = mkdtempSync(join(tmpdir(), 'detcd-scenario-'));
+  process.once('exit', () => rmSync(created, { recursive: true, force: true }));
+  // The scenario must share this process's detcd, so the package is linked instead of bundled.
+  mkdirSync(join(created, 'node_modules'));
+  symlinkSync(fileURLToPath(packageRoot), join(created, 'node_modules', 'detcd'), 'junction');
+  return created;
+}
+
+const bundlePosition = /(?<=at |\()([^(\n]*\.scenario-bundle\.mjs):(\d+):(\d+)/g;
+let ownFormatter: unknown;
+
+/**
+ * Makes stack traces show the lines that the user wrote. Call it before loading a bundle. A test runner may
+ * have replaced Node's formatter with one that knows only the runner's own modules.
+ */
+export function useSourceMaps(): void {
+  process.setSourceMapsEnabled(true);
+  const format = Reflect.get(Error, 'prepareStackTrace') as ((...args: unknown[]) => unknown) | undefined;
+  if (format === undefined || format === ownFormatter) return;
+  ownFormatter = Error.prepareStackTrace = (error, frames) => {
+    const stack = format(error, frames);
+    return typeof stack === 'string' ? stack.replaceAll(bundlePosition, originalPosition) : stack;
+  };
+}
+
+function originalPosition(position: string, file: string, line: string, column: string): string {
+  const origin = findSourceMap(file)?.findOrigin(Number(line), Number(column));
+  return origin !== undefined && 'fileName' in origin
+    ? `${origin.fileName}:${origin.lineNumber}:${origin.columnNumber}`
+    : position;
+}
