@@ -31,7 +31,11 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
    * For a fault that stays active: returns the parameter values that end it, one set for each place where it
    * is active. The recovery phase passes each set to `apply`.
    */
-  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];
+  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];  /**
+   * Whether these values end the fault, like those that `heal` returns (default: never). The shrinker keeps
+   * such entries if removing them would make a fault last longer than in the failing run.
+   */
+  readonly isRepair?: (values: ValuesOf<Of>) => boolean;
   /**
    * Draws random values, so that the default nemesis can inject the fault. Returns null if the fault does not
    * apply right now.
@@ -64,9 +68,9 @@ const definitionSchema = z.strictObject({
     ),
   apply: syncFunction,
   describe: syncFunction,
-  shrink: syncFunction.optional(),
-  heal: syncFunction.optional(),
-  draw: syncFunction.optional(),
+  shrink: syncFunction.optional(),  heal: syncFunction.optional(),
+  isRepair: syncFunction.optional(),
+draw: syncFunction.optional(),
 });
 
 /**
@@ -89,7 +93,7 @@ const definitionSchema = z.strictObject({
 export function defineFault<const Kind extends string, Of extends Fields, Context>(
   definition: FaultDefinition<Kind, Of, Context>,
 ): CustomFault<Kind, Of> {
-  const { kind, fields, apply, describe, shrink, heal, draw } = checkInput(
+  const { kind, fields, apply, describe, shrink, heal, isRepair, draw } = checkInput(
     definitionSchema,
     definition,
     'defineFault()',
@@ -106,9 +110,9 @@ export function defineFault<const Kind extends string, Of extends Fields, Contex
       return typeof description === 'string' ? verbatim(description) : description;
     },
     shrink: (action) => shrink?.(valuesOf(action)).map(actionOf) ?? [],
-    restores: (context: Context) => heal?.(context).map(actionOf) ?? [],
+    restores: (context: Context) => heal?.(context).map(actionOf) ?? [],    repairs: (action) => isRepair?.(valuesOf(action)) ?? false,
     ...(draw && {
-      draw(context: Context, options) {
+draw(context: Context, options) {
         const values = draw(context, options);
         return values === null ? null : actionOf(values);
       },

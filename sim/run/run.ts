@@ -48,6 +48,7 @@ import {
 } from './properties.ts';
 import { Reads } from './reads.ts';
 import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
+import { reloaderOf } from './reload.ts';
 import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
@@ -76,7 +77,9 @@ export function runScenario(
 
 /** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
 export function openRun(request: RunRequest): Run {
-  return deterministic(() => new Run(request));
+  const reload = reloaderOf(request.scenario);
+  const scenario = reload?.() ?? request.scenario;
+  return deterministic(() => new Run({ ...request, scenario }, reload));
 }
 
 /** The string from which all random streams of a run derive. */
@@ -135,7 +138,7 @@ export class Run {
   private woundDown = false;
   private bootOutlastedFaults = false;
 
-  constructor(request: RunRequest) {
+  constructor(request: RunRequest, reload?: () => CompleteScenario) {
     const { scenario, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
@@ -156,6 +159,7 @@ export class Run {
         worldSeed,
         injector,
         parameters: request,
+        reload: () => reload?.().machines[group.name],
         spawn: (runtime, restart) =>
           group.machines.map((number) => new ProcessMachine(world, number, runtime, restart)),
       });

@@ -45,7 +45,7 @@ afterEach(() => {
 
 async function failureOf(options: SimTestOptions, given: Scenario = picky): Promise<string> {
   try {
-    await runSimTest('all is well', { shrinkMs: 100, ...options }, given, testPath);
+    await runSimTest('all is well', { shrinkAttempts: 2, ...options }, given, testPath);
     return '';
   } catch (error) {
     return (error as Error).message;
@@ -91,9 +91,9 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 2 }, rare)).toBe('');
   });
 
-  it('reports that shrinking ran out of time', async () => {
-    expect(await failureOf({ seeds: 3, shrinkMs: 0 })).toContain('`shrinkMs`');
-    expect(await failureOf({ seeds: 3, shrinkMs: Infinity })).not.toContain('`shrinkMs`');
+  it('reports that shrinking ran out of attempts', async () => {
+    expect(await failureOf({ seeds: 3, shrinkAttempts: 0 })).toContain('`shrinkAttempts`');
+    expect(await failureOf({ seeds: 3, shrinkAttempts: Infinity })).not.toContain('`shrinkAttempts`');
   });
 
   it('detects state that leaks from one run into the next', async () => {
@@ -103,6 +103,13 @@ describe('simTest', () => {
       return {};
     });
     expect(await failureOf({ seeds: 1 }, { machines: { leaky } })).toContain('Nondeterminism detected');
+  });
+
+  it('detects state that only the check leaks, even if the failing seed repeats itself', async () => {
+    let runs = 0;
+    const message = await failureOf({ seeds: 5 }, { ...picky, check: () => ++runs < 4 });
+    expect(message).toContain('two runs of seed 1 diverge');
+    expect(message).toContain('state outside the program');
   });
 
   it('runs new seeds, and leaves no file behind when all is well', async () => {
@@ -119,7 +126,7 @@ describe('simTest', () => {
 
   it('stops at the first failure, prints how to reproduce it, and saves the seed', async () => {
     const message = await failureOf({ seeds: 10 });
-    expect(started).toEqual(['1', '2', '3']);
+    expect(started).toEqual(['1', '2', '3', '1', '3']);
     expect(message).toContain('picky seed 3: scenario/check: there was a three');
     expect(message).toMatch(/reproduce: DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
     expect(message).not.toContain('npx detcd run');

@@ -36,7 +36,7 @@ async function outcomeOf(programs: Record<string, string>, fields: Scenario, opt
   onTestFinished(() => write.mockRestore());
   process.chdir(folder);
   try {
-    await runSimTest('it works', { seeds: 3, shrinkMs: 0 }, scenario, join(folder, 'a.test.ts'));
+    await runSimTest('it works', { seeds: 3, shrinkAttempts: 0 }, scenario, join(folder, 'a.test.ts'));
     return write.mock.calls.map(([text]) => text).join('');
   } catch (error) {
     return (error as Error).message;

@@ -5,6 +5,8 @@
  * Operations that take time, such as timers and syncs, complete through a callback. A crash loses the
  * program's memory, its timers and its unfinished syncs. A program must get time, randomness and files from
  * its `Machine` only.
+ *
+ * If the scenario has a file, each boot takes the program from a new instance of its modules (run/reload.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -18,7 +20,7 @@ import {
   type ProcessHost,
   type Runtime,
 } from '../../run/process.ts';
-import type { Service } from '../../run/service.ts';
+import type { AnyService, Service } from '../../run/service.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOn } from './files.ts';
 
@@ -132,8 +134,13 @@ export function callback<Running extends Program>(
     ...(namePrefix !== undefined && { namePrefix }),
     hasRoles: true,
     faultsDuringBoot: true,
-    create({ spawn, members }) {
-      const machines = spawn(callbackRuntime(program, members, options));
+    options: { ...options, program },
+    create({ spawn, members, reload }) {
+      const start = (machine: Machine): Running => {
+        const fresh = programOf(reload?.()) as typeof program | undefined;
+        return (fresh ?? program)(machine);
+      };
+      const machines = spawn(callbackRuntime(start, members, options));
       return {
         get state() {
           return machines.map(({ isUp, process }, i) => ({
@@ -146,6 +153,11 @@ export function callback<Running extends Program>(
       };
     },
   };
+}
+
+/** Returns the function that was passed to `callback`, or undefined for another kind of service. */
+export function programOf(service: AnyService | undefined): unknown {
+  return service?.kind === 'callback' ? Reflect.get(Object(service.options), 'program') : undefined;
 }
 
 const initialStatus: NodeStatus = { role: 'follower' };

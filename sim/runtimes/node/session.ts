@@ -24,6 +24,7 @@ const prepareMsMax = 120_000;
 
 class WorkerThread {
   isTerminated = false;
+  openSessions = 0;
   /**
    * The ids of processes that have ended, but whose resources in the worker have not been freed yet. A
    * process can end while the worker is still running its code, so `call` frees them at the start of the next
@@ -93,6 +94,12 @@ class WorkerThread {
     }
   }
 
+  /** Ends the thread, which must be idle. */
+  retire(): void {
+    this.isTerminated = true;
+    void this.worker.terminate();
+  }
+
   private terminate(): void {
     this.isTerminated = true;
     this.inspector?.disconnect();
@@ -141,6 +148,14 @@ let sharedThread: WorkerThread | null = null;
 let sessionCount = 0;
 
 /**
+ * Makes the next run start a new worker, in which no program has run. Does nothing while a run is open, or
+ * under a debugger, which is attached to this worker.
+ */
+export function retireWorker(): void {
+  if (sharedThread?.openSessions === 0 && process.env['DETCD_INSPECT'] === undefined) sharedThread.retire();
+}
+
+/**
  * The state of one run in the shared worker thread. It holds no reference to the run, so that an abandoned
  * run can be garbage-collected.
  */
@@ -149,6 +164,10 @@ export class WorkerSession {
   private readonly thread = (sharedThread =
     sharedThread?.isTerminated === false ? sharedThread : new WorkerThread());
   private isClosed = false;
+
+  constructor() {
+    this.thread.openSessions++;
+  }
 
   /** Compiles a program in the worker. Throws UsageError if it has a syntax error or cannot be bundled. */
   compile(file: string): void {
@@ -173,6 +192,7 @@ export class WorkerSession {
   close(): void {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
+    this.thread.openSessions--;
     this.thread.call(turnMsMax, (worker) => worker.closeSession(this.id));
   }
 }
