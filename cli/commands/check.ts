@@ -72,7 +72,7 @@ export function defineCheck(command: CliCommand): void {
     )
     .argument('<FILE...>', 'histories, or one scenario with --determinism')
     .addOption(
-      new Option('--model <NAME>', 'the model to check against (default: inferred from the file)').choices(
+      new Option('--model <NAME>', 'the model to check against (default: guessed from the file)').choices(
         modelNames,
       ),
     )
@@ -153,34 +153,39 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
   const count = (verdict: HistoryCheckResult['verdict']): number =>
     checked.filter(({ result }) => result.verdict === verdict).length;
   const total = {
-    linearizable: count('linearizable'),
-    violation: count('violation'),
-    unknown: count('unknown'),
+    passed: count('passed'),
+    failed: count('failed'),
+    inconclusive: count('inconclusive'),
     refused: refused.length,
   };
   if (page !== undefined) writePage(page, checked, refused);
   // A file that could not be read was not checked, so the whole cannot have passed.
   const verdict =
-    total.violation > 0 ? 'failed' : total.unknown + total.refused > 0 ? 'inconclusive' : 'passed';
+    total.failed > 0 ? 'failed' : total.inconclusive + total.refused > 0 ? 'inconclusive' : 'passed';
   if (json) printJson({ files: results, total });
   else if (files.length > 1 || (flags.explain === true && verdict === 'failed')) {
     const unreadable = refused.length === 0 ? '' : `, ${refused.length} could not be checked`;
-    const counts = `${total.linearizable} passed, ${total.violation} failed, ${total.unknown} inconclusive`;
+    const counts = `${total.passed} passed, ${total.failed} failed, ${total.inconclusive} inconclusive`;
     print(`\n${formatVerdict(verdict, `${plural(files.length, 'file')}: ${counts}${unreadable}`, style)}`);
   }
   return refused.length > 0 ? exitCodes.usage : exitCodes[verdict];
 }
 
-const verdictNames = { linearizable: 'passed', violation: 'failed', unknown: 'inconclusive' } as const;
+/** `store model: linearizable`, `set model (guessed)` */
+function describeModel({ model, otherModels, isLinearizable }: HistoryCheckResult): string {
+  return `${model} model${otherModels.length > 0 ? ' (guessed)' : ''}${isLinearizable ? ': linearizable' : ''}`;
+}
 
 function printFile({ file, result }: CheckedHistory, explain: boolean, style: Style): void {
   const { verdict, operations, form, checks, violations } = result;
-  const contents = `${plural(operations, 'operation')}, ${form}, ${result.model} model`;
-  print(`${formatVerdict(verdictNames[verdict], file, style)}  ${style(contents, 'dim')}`);
+  const contents = `${plural(operations, 'operation')}, ${form}, ${describeModel(result)}`;
+  print(`${formatVerdict(verdict, file, style)}  ${style(contents, 'dim')}`);
+  if (result.otherModels.length > 0)
+    print(wrapped(`To check another model, pass --model with one of: ${result.otherModels.join(', ')}.`, '  '));
   // The verdict does not include the strongest isolation level that holds, so print that too.
   for (const { id, status, detail } of checks)
     if (id === 'history/isolation' && status === 'passed') print(wrapped(detail.message, '  '));
-  if (verdict === 'unknown') {
+  if (verdict === 'inconclusive') {
     for (const { id, status, detail } of checks)
       if (status === 'unknown') print(wrapped(`${id}: ${detail.message}`, '  '));
   }
@@ -343,8 +348,8 @@ function writeTimeline(
 /** Returns a self-contained HTML page: a table of verdicts, followed by each file's checks and violations. */
 function checkPage(checked: readonly CheckedFile[], refused: readonly InvalidFile[]): string {
   const rows = checked.map(
-    ({ file, result: { verdict, form, model, operations } }) =>
-      `<tr class="${verdict}"><td>${escapeHtml(file)}</td><td>${verdictNames[verdict]}</td><td>${operations}</td><td>${escapeHtml(form)}</td><td>${model}</td></tr>`,
+    ({ file, result }) =>
+      `<tr class="${result.verdict}"><td>${escapeHtml(file)}</td><td>${result.verdict}</td><td>${result.operations}</td><td>${escapeHtml(result.form)}</td><td>${describeModel(result)}</td></tr>`,
   );
   const unchecked = refused.map(
     ({ file, error }) =>
@@ -368,9 +373,9 @@ function checkPage(checked: readonly CheckedFile[], refused: readonly InvalidFil
 body { font: 15px/1.5 system-ui, sans-serif; max-width: 70rem; margin: 2rem auto; padding: 0 1rem; color: #222; }
 table { border-collapse: collapse; width: 100%; }
 td, th { text-align: left; padding: 0.25rem 0.75rem; border-bottom: 1px solid #ddd; vertical-align: top; }
-.linearizable td:nth-child(2), .passed td:nth-child(2) { color: #1a7f37; }
-.violation td:nth-child(2), .violated td:nth-child(2) { color: #c62828; font-weight: 600; }
-.unknown td:nth-child(2) { color: #9a6700; }
+.passed td:nth-child(2) { color: #1a7f37; }
+.failed td:nth-child(2), .violated td:nth-child(2) { color: #c62828; font-weight: 600; }
+.inconclusive td:nth-child(2), .unknown td:nth-child(2) { color: #9a6700; }
 pre { background: #f6f8fa; padding: 0.75rem; overflow-x: auto; }
 </style></head><body>
 <h1>detcd check</h1>

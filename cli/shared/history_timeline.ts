@@ -120,7 +120,7 @@ function infoOf(
     faultSchedule: [],
     lanes,
     verdict: {
-      passed: verdict === 'linearizable',
+      passed: verdict === 'passed',
       checks,
       violations: violations.map((violation) => {
         const { details, operations = [] } = violation;

@@ -48,6 +48,7 @@ export {
   type SearchVerdict,
 } from '../checkers/linearizability/model.ts';
 export type { MessageField, StructuredMessage } from '../base/message.ts';
+export type { VerdictName } from '../trace/run_info.ts';
 export type { Property, Violation } from '../trace/violation.ts';
 export { virtualTime, type HistoryCheck, type TimeText } from '../checkers/linearizability/report.ts';
 export type { Explanation, ExcludedPosition } from '../checkers/linearizability/explanation.ts';
@@ -64,6 +65,7 @@ export {
   setModel,
   stackModel,
   type ObjectModel,
+  type BankRules,
   type CollectionState,
   type CounterRules,
   type LockRules,

@@ -33,9 +33,9 @@ import {
   readJsonLines,
 } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
-import type { CheckOptions, LinearizabilityReport } from '../checkers/linearizability/check.ts';
+import { type CheckOptions, linearizabilityGuarantee, type LinearizabilityReport } from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
-import type { Budget } from '../checkers/linearizability/model.ts';
+import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts';
 import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
 import { type ObjectChecker, objects } from '../checkers/objects/models.ts';
@@ -54,7 +54,9 @@ import { checkWholeStore } from '../services/etcd/checkers/store/without_revisio
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { storeGuarantee } from '../services/etcd/checkers/store/check.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { VerdictName } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText, counted, summaryOf, withRemark } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
@@ -165,18 +167,23 @@ function describeOtherFile(first: string): string {
   return excerpt(first);
 }
 
-/** The result of checking a recorded history. The verdict is `unknown` if the search ran out of budget. */ export interface HistoryCheckResult {
+/** The result of checking a recorded history. */
+export interface HistoryCheckResult {
   /** The file format that was detected, such as `Jepsen's EDN`. */
   readonly form: ParsedHistory['form'];
   /** The name of the model that the history was checked against. */
   readonly model: string;
-  /** `unknown` is not a pass. */
-  readonly verdict: 'linearizable' | 'violation' | 'unknown';
+  /** If the model was guessed from the operations, the other models that fit them. Otherwise empty. */
+  readonly otherModels: readonly string[];
+  /** `inconclusive` is not a pass: the search ran out of budget, or the history has too little to check. */
+  readonly verdict: VerdictName;
+  /** True if the history passed and the model demands linearizability. Many models check weaker properties. */
+  readonly isLinearizable: boolean;
   /** The number of operations in the history. */
   readonly operations: number;
   /** The result for each property that was checked. */
   readonly checks: readonly HistoryCheck[];
-  /** The violations found. Empty unless the verdict is `violation`. */
+  /** The violations found. Empty unless the verdict is `failed`. */
   readonly violations: readonly HistoryViolation[];
   /** For each key, a linearization of its operations. Empty if none was found. */
   readonly order?: LinearizabilityReport['linearizations'];
@@ -196,7 +203,8 @@ export interface HistoryViolation extends StructuredMessage {
   readonly picture?: CycleDiagram;
 }
 
-/** Options of `checkRecording` and `checkStream`. */ export interface HistoryCheckOptions extends Budget {
+/** Options of `checkRecording` and `checkStream`. */
+export interface HistoryCheckOptions extends Budget {
   /** One of `modelNames` (default: chosen from the history's format and contents). */
   readonly model?: string;
   /** For transactions on registers: the per-key order to assume, whatever the isolation level. */
@@ -208,6 +216,20 @@ export class HistoryCheckError extends Error {
   /** Always `HistoryCheckError`. */
   override readonly name = 'HistoryCheckError';
 }
+
+/** What the checker of one model found. To a checker, `linearizable` means only that the model holds. */
+interface ModelResult extends Omit<HistoryCheckResult, 'verdict' | 'otherModels' | 'isLinearizable'> {
+  readonly verdict: SearchVerdict;
+}
+
+const verdictNames = { linearizable: 'passed', violation: 'failed', unknown: 'inconclusive' } as const;
+
+const nothingAnswered: HistoryCheck = {
+  id: 'history/responses',
+  guarantee: 'At least one operation succeeded. A history without a response satisfies every model.',
+  status: 'unknown',
+  detail: msg('history/nothing-answered', 'nothing was answered: every operation failed or timed out'),
+};
 
 /** Checks a parsed history. Throws HistoryCheckError. */
 export function checkParsedHistory(
@@ -223,7 +245,31 @@ export function checkParsedHistory(
     ...truncateMessage(each),
     details: each.details.map(truncateMessage),
   }));
-  return { ...result, violations };
+  const isVacuous = result.verdict !== 'violation' && !hasResponse(recorded);
+  const verdict = isVacuous ? 'inconclusive' : verdictNames[result.verdict];
+  const checks = isVacuous ? [nothingAnswered] : result.checks;
+  const isLinearizable =
+    verdict === 'passed' && checks.some(({ id }) => id === linearizabilityGuarantee.id || id === storeGuarantee.id);
+  const fitting = 'jepsen' in recorded && options.model === undefined ? modelsFor(recorded.jepsen) : [];
+  const otherModels = fitting.filter((name) => name !== result.model);
+  return { ...result, otherModels, verdict, isLinearizable, checks, violations };
+}
+
+function hasResponse(recorded: ParsedHistory): boolean {
+  // A recipe's records are not all requests, so its checker decides what counts.
+  if ('recipe' in recorded) return true;
+  if ('jepsen' in recorded) return recorded.jepsen.operations.some(({ outcome }) => outcome.status === 'ok');
+  if ((recorded.columnar?.columns.lastSeenBy ?? -1) >= 0) return true;
+  const { operations, watches, auth = [] } = recorded.history;
+  return (
+    [operations, auth].some((all) => all.some(({ outcome }) => outcome.status === 'ok')) ||
+    watches.some(({ responses }) => responses.length > 0)
+  );
+}
+
+/** The values of `model` that fit a Jepsen history. */
+function modelsFor(jepsen: JepsenHistory): string[] {
+  return modelsOf(jepsen).flatMap((name) => (name === isolation ? levelNames.map(modelOf) : [name]));
 }
 
 function isEmpty(recorded: ParsedHistory): boolean {
@@ -247,7 +293,7 @@ function truncateMessage(full: StructuredMessage): StructuredMessage {
   };
 }
 
-function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): HistoryCheckResult {
+function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): ModelResult {
   const { model, keys, ...budget } = options;
   if ('jepsen' in recorded) return checkJepsen(recorded, options);
   rejectKeysOption(keys);
@@ -277,16 +323,11 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): H
 function checkJepsen(
   recorded: ParsedHistory & { jepsen: JepsenHistory },
   options: HistoryCheckOptions,
-): HistoryCheckResult {
+): ModelResult {
   const { form, jepsen } = recorded;
   const levels = levelNames.map(modelOf);
-  const names = modelsOf(jepsen);
-  requireModel(
-    recorded,
-    options.model,
-    names.flatMap((name) => (name === isolation ? levels : [name])),
-  );
-  const [own] = names;
+  if (options.model !== undefined) requireModel(recorded, options.model, modelsFor(jepsen));
+  const [own] = modelsOf(jepsen);
   const strictest = jepsen.hasTime ? 'strict-serializable' : 'strong-session-serializable';
   const model = options.model ?? (own === isolation ? strictest : (own as string));
   const count = jepsen.operations.length;
@@ -338,7 +379,7 @@ function checkRecipe(
   form: ParsedHistory['form'],
   { form: { recipe, id, guarantee }, operations, check: checkRecipeHistory }: RecipeHistory,
   budget: Budget,
-): HistoryCheckResult {
+): ModelResult {
   const { verdict, violations, more, checks } = checkRecipeHistory(budget);
   const status = verdict === 'violation' ? 'violated' : verdict === 'unknown' ? 'unknown' : 'passed';
   const check = {
@@ -356,7 +397,7 @@ function checkIsolationLevel(
   transactions: readonly Transaction[],
   level: string,
   keys: KeyOrder | undefined,
-): HistoryCheckResult {
+): ModelResult {
   if (
     keys !== undefined &&
     transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'append'))
@@ -375,7 +416,7 @@ function checkIsolationLevel(
   };
 }
 
-function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHistory): HistoryCheckResult {
+function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHistory): ModelResult {
   const { checks, violations } = checkSessions(operations);
   const reported = violations.map((each) => ({
     id: sessionGuarantees[each.guarantee].id,
@@ -404,7 +445,7 @@ function byKeys(
   model: string,
   operations: number,
   report: LinearizabilityReport,
-): HistoryCheckResult {
+): ModelResult {
   const { verdict, checks, violations, explanations, linearizations } = report;
   const reported = violations.map((violation: Violation, at): HistoryViolation => ({
     id: violation.id,
@@ -425,7 +466,7 @@ function checkEtcdHistory(
   history: EtcdHistory,
   budget: Budget,
   columnar?: PackedHistory,
-): HistoryCheckResult {
+): ModelResult {
   const { operations, watches } = history;
   const { store, checks, violations } = checkEtcd(history, budget, columnar);
   if (store === 'inapplicable' && watches.length === 0) {

@@ -283,7 +283,7 @@ const workloads: readonly Workload[] = [
   },
   { verbs: ['add', 'read', 'write'], models: ['sequential'], matches: isOfParts },
   { verbs: ['read', 'write'], models: ['comments'], matches: isOfAll },
-  { verbs: ['read'], models: ['bank'], matches: isOfAccounts },
+  { verbs: ['read'], models: ['bank', 'bank-negative-balances'], matches: isOfAccounts },
   { verbs: ['read', 'write', 'cas'], models: ['registers'] },
   { verbs: ['get', 'put', 'append'], models: ['texts'] },
   { verbs: ['acquire', 'release'], models: ['mutex', 'owned-mutex', 'reentrant-mutex', 'semaphore'] },
@@ -304,7 +304,7 @@ const workloads: readonly Workload[] = [
   // With removals a missing element may be legitimate, so only a linearizability check applies.
   { verbs: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
   { verbs: ['generate'], models: ['unique-ids', 'growing-ids'] },
-  { verbs: ['transfer', 'read'], models: ['bank'] },
+  { verbs: ['transfer', 'read'], models: ['bank', 'bank-negative-balances'] },
   { verbs: ['write', 'watch', 'final-watch'], models: ['watch'] },
   { verbs: ['echo'], models: ['echo'] },
 ];

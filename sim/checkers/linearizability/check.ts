@@ -100,9 +100,11 @@ export function checkAgainstModel<State, Input, Output>(
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'> = () => ({}),
 ): LinearizabilityReport {
   const report = checkInRealTime(history, model, options, hintsFor);
-  // In a timeless history the recorded order is only one of many possible interleavings.
-  if (options.isTimeless !== true || report.verdict === 'linearizable') return report;
-  return checkInProcessOrder(history, model, options);
+  if (options.isTimeless !== true) return report;
+  // In a timeless history the recorded order is only one of many possible interleavings. If it fits, that
+  // proves sequential consistency, and nothing about real time.
+  if (report.verdict !== 'linearizable') return checkInProcessOrder(history, model, options);
+  return { ...report, checks: report.checks.map((check) => ({ ...check, ...sequentialGuarantee })) };
 }
 
 function checkInRealTime<State, Input, Output>(

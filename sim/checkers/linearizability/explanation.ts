@@ -12,10 +12,15 @@
  *
  * Deleting a write would invalidate the reads that saw it. So writes are relaxed instead: a relaxed write may
  * take effect at any time after its call, or never.
+ *
+ * If many operations remain, the start of the history is summarized by the state that it leads to (window.ts).
+ * All budgets count search steps, so a history gets the same explanation on every machine.
  */
 import type { Operation } from '../history/operation.ts';
-import { type FullModel, impossible, isOpen, type Partition } from './model.ts';
+import { minimize } from './minimize.ts';
+import { type FullModel, holdingOnly, impossible, isOpen, type Partition } from './model.ts';
 import { spanText, type TimeText } from './report.ts';
+import { windowAfter } from './window.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { counted, indented, summaryOf } from '../history/messages.ts';
 
@@ -34,7 +39,12 @@ export interface Explanation extends StructuredMessage {
    * only where needed.
    */
   readonly prefix: readonly number[];
-  /** Operations that contradict each other regardless of the rest. The culprit comes last. */
+  /**
+   * The number of operations, in order of return, that the explanation replaces by the state they lead to. 0 if
+   * it starts from the initial state.
+   */
+  readonly summarized: number;
+  /** Operations that contradict each other regardless of all that are not summarized. The culprit comes last. */
   readonly contradiction: readonly number[];
   /** Relaxed writes whose value an operation in the contradiction observed. */
   readonly possible: readonly number[];
@@ -52,28 +62,35 @@ export function explain<State, Input, Output>(
   hints: ExplanationHints<State, Input, Output>,
   budget: StepBudget,
 ): Explanation {
-  const { model, checker, key } = partition;
-  const formatter = new OperationFormatter(model, hints.time);
+  const { key } = partition;
+  const formatter = new OperationFormatter(partition.model, hints.time);
   const prefix = longestPrefix(partition, budget);
   const { culprit } = prefix;
-  const { held, smallest } = smallestSubHistory(partition, prefix, budget);
-  const orderOf = (operations: readonly Operation<Input, Output>[]): Operation<Input, Output>[] =>
-    checker(operations, { stepsMax: budget.perSearch }).order.map(
-      (at) => operations[at] as Operation<Input, Output>,
-    );
+  const untilCulprit = { ...partition, operations: prefix.operations };
+  const whole = smallestSubHistory(untilCulprit, culprit, budget);
+  const { scope, early, held, smallest } =
+    (whole.held.length > readableMax ? smallestInWindow(untilCulprit, culprit, budget.renewed()) : null) ?? whole;
+  const { model } = scope;
+  const orderOf = (
+    { checker }: Partition<State, Input, Output>,
+    operations: readonly Operation<Input, Output>[],
+  ): Operation<Input, Output>[] => {
+    const rest = operations.filter(({ id }) => id !== culprit.id);
+    return checker(rest, { stepsMax: budget.perSearch }).order.map((at) => rest[at] as Operation<Input, Output>);
+  };
   const isHeld = new Set(held.filter((operation) => operation !== culprit));
-  const scope = { operations: prefix.operations, model };
   const others = orderOf(
-    holdingOnly(scope, (operation) => isHeld.has(operation)).filter(({ id }) => id !== culprit.id),
+    scope,
+    holdingOnly(scope, (operation) => isHeld.has(operation)),
   );
-  const possible = possibleOnes(partition, prefix, held, others, hints);
+  const possible = possibleOnes(partition, { operations: scope.operations, culprit }, held, others, hints);
   const isExplained = others.length > 0 || isHeld.size === 0;
   const positions = isExplained ? excludedPositions(model, formatter, others, culprit) : [];
   const context = {
     culprit,
     operations: partition.operations,
     refused: hints.refused ?? [],
-    contradiction: held,
+    contradiction: whole.held,
     formatter,
   };
   const summary =
@@ -89,10 +106,13 @@ export function explain<State, Input, Output>(
     atNs: culprit.returnNs ?? culprit.callNs,
     ...summary,
     details: [
-      ...contradictionLines(formatter, key, prefix.explained, held, possible, smallest),
+      prefixLine(key, prefix.explained),
+      ...summaryLines(formatter, model, early),
+      ...contradictionLines(formatter, held, possible, smallest),
       ...(held.length > 1 ? positionLines(positions, orders) : []),
     ],
-    prefix: orderOf(prefix.operations.filter((operation) => operation !== culprit)).map(({ id }) => id),
+    prefix: orderOf(partition, prefix.operations).map(({ id }) => id),
+    summarized: early.length,
     contradiction: held.map(({ id }) => id),
     possible: possible.map(({ id }) => id),
     smallest,
@@ -107,7 +127,7 @@ export function explain<State, Input, Output>(
  */
 function possibleOnes<State, Input, Output>(
   { model, operations: all }: Partition<State, Input, Output>,
-  { operations, culprit }: Prefix<Input, Output>,
+  { operations, culprit }: Pick<Prefix<Input, Output>, 'operations' | 'culprit'>,
   held: readonly Operation<Input, Output>[],
   others: readonly Operation<Input, Output>[],
   { couldExplain }: ExplanationHints<State, Input, Output>,
@@ -121,12 +141,33 @@ function possibleOnes<State, Input, Output>(
   return all.filter(({ id }) => worthIds.has(id));
 }
 
+/** Describes the state in which a window starts, and the last write that led to it. */
+function summaryLines<State, Input, Output>(
+  formatter: OperationFormatter<State, Input, Output>,
+  model: FullModel<State, Input, Output>,
+  early: readonly Operation<Input, Output>[],
+): StructuredMessage[] {
+  if (early.length === 0) return [];
+  const lastWrite = early.findLast((operation) => isCompletedWrite(model, operation));
+  return [
+    msg('history/summarized', 'After the first {operations}, in every valid order, {state}.', {
+      operations: counted(early.length, 'operation'),
+      state: formatter.state(model.initial),
+    }),
+    ...(lastWrite === undefined
+      ? []
+      : [
+          msg('history/last-summarized-write', 'The last write among them to return is {operation}.', {
+            operation: formatter.withTimes(lastWrite),
+          }),
+        ]),
+  ];
+}
+
 const possibleLinesMax = 8;
 
 function contradictionLines<State, Input, Output>(
   formatter: OperationFormatter<State, Input, Output>,
-  key: string,
-  explained: number | null,
   held: readonly Operation<Input, Output>[],
   possible: readonly Operation<Input, Output>[],
   smallest: boolean,
@@ -144,7 +185,6 @@ function contradictionLines<State, Input, Output>(
           operations: counted(held.length, 'operation'),
         });
   const lines = [
-    prefixLine(key, explained),
     title,
     ...inOrderOfCalls(held).map((each) =>
       each === culprit
@@ -257,6 +297,7 @@ export class StepBudget {
   left: number;
   /** The limit per search, so that one hard search cannot use the whole budget. */
   readonly perSearch: number;
+  private readonly limits: readonly [operations: number, stepsMax: number, verdictSteps: number];
 
   /**
    * `verdictSteps` is the cost of finding the violation. Finding the culprit repeats that search about 15
@@ -266,6 +307,12 @@ export class StepBudget {
     const again = Math.min(verdictSteps, verdictStepsMax);
     this.left = Math.min(stepsMax, Math.max(200_000, 300 * operations, 15 * again));
     this.perSearch = Math.max(20_000, 20 * operations, 2 * again);
+    this.limits = [operations, stepsMax, verdictSteps];
+  }
+
+  /** Returns an unused budget of the same size. */
+  renewed(): StepBudget {
+    return new StepBudget(...this.limits);
   }
 }
 
@@ -297,23 +344,6 @@ export function compareReturns<Input, Output>(
 export function precedes<Input, Output>(a: Operation<Input, Output>, b: Operation<Input, Output>): boolean {
   if (isOpen(a) || a.returnNs === null) return false;
   return a.returnNs < b.callNs || (a.returnNs === b.callNs && (a.returnSequence ?? 0) < b.callSequence);
-}
-
-/**
- * Keeps the responses and return times of the `held` operations, and relaxes the rest. A relaxed write gets
- * an unknown outcome, and a relaxed read is dropped. Relaxing can only make a history easier to linearize.
- */
-function holdingOnly<State, Input, Output>(
-  { operations, model }: Pick<Partition<State, Input, Output>, 'operations' | 'model'>,
-  held: (operation: Operation<Input, Output>) => boolean,
-): Operation<Input, Output>[] {
-  const left: Operation<Input, Output>[] = [];
-  for (const operation of operations) {
-    const { outcome, input } = operation;
-    if (outcome.status !== 'ok' || held(operation)) left.push(operation);
-    else if (model.writes(input, outcome.output)) left.push({ ...operation, outcome: { status: 'unknown' } });
-  }
-  return left;
 }
 
 interface Prefix<Input, Output> {
@@ -355,7 +385,11 @@ function longestPrefix<State, Input, Output>(
   };
 }
 
-interface SmallestSubHistory<Input, Output> {
+interface SmallestSubHistory<State, Input, Output> {
+  /** The operations that were considered, and the state in which they start. */
+  readonly scope: Partition<State, Input, Output>;
+  /** The operations that the scope's initial state summarizes, in order of return. */
+  readonly early: readonly Operation<Input, Output>[];
   /**
    * The operations that were not relaxed, including the culprit. They contradict each other regardless of the
    * rest.
@@ -365,47 +399,62 @@ interface SmallestSubHistory<Input, Output> {
   readonly smallest: boolean;
 }
 
-/**
- * Relaxes operations while the contradiction remains: first in large chunks, then in smaller ones, then one
- * by one.
- */
+/** Relaxes operations while the contradiction remains. */
 function smallestSubHistory<State, Input, Output>(
-  partition: Partition<State, Input, Output>,
-  { culprit, operations }: Prefix<Input, Output>,
+  scope: Partition<State, Input, Output>,
+  culprit: Operation<Input, Output>,
   budget: StepBudget,
-): SmallestSubHistory<Input, Output> {
-  const scope = { operations, model: partition.model };
+): SmallestSubHistory<State, Input, Output> {
   let decided = true;
-  const contradicts = (kept: ReadonlySet<Operation<Input, Output>>): boolean => {
-    const verdict = checkWithinBudget(
-      partition,
-      holdingOnly(scope, (operation) => kept.has(operation)),
-      budget,
-    );
+  const contradicts = (others: readonly Operation<Input, Output>[]): boolean => {
+    const kept = new Set(others).add(culprit);
+    const relaxed = holdingOnly(scope, (operation) => kept.has(operation));
+    const verdict = checkWithinBudget(scope, relaxed, budget);
     decided &&= verdict !== 'unknown';
     return verdict === 'violation';
   };
   // Drop reads first, so that the explanation uses writes where possible.
-  const isWrite = ({ input, outcome }: Operation<Input, Output>): boolean =>
-    outcome.status === 'ok' && partition.model.writes(input, outcome.output);
-  const closed = operations.filter((operation) => operation !== culprit && !isOpen(operation));
-  let held = [...closed.filter((operation) => !isWrite(operation)), ...closed.filter(isWrite)];
-  for (let piece = held.length; piece > 0 && budget.left > 0;) {
-    let dropped = false;
-    for (let at = 0; at < held.length && budget.left > 0;) {
-      const rest = [...held.slice(0, at), ...held.slice(at + piece)];
-      if (contradicts(new Set([...rest, culprit]))) {
-        held = rest;
-        dropped = true;
-      } else {
-        at += piece;
-      }
-    }
-    // At chunk size 1, repeat until no operation can be dropped.
-    if (piece > 1) piece = Math.min(piece >> 1, Math.max(1, held.length >> 1));
-    else if (!dropped) break;
+  const isWrite = (operation: Operation<Input, Output>): boolean => isCompletedWrite(scope.model, operation);
+  const closed = scope.operations.filter((operation) => operation !== culprit && !isOpen(operation));
+  const all = [...closed.filter((operation) => !isWrite(operation)), ...closed.filter(isWrite)];
+  const held = minimize(all, contradicts, () => budget.left > 0).sort(compareReturns);
+  return { scope, early: [], held: [...held, culprit], smallest: decided && budget.left > 0 };
+}
+
+function isCompletedWrite<State, Input, Output>(
+  model: FullModel<State, Input, Output>,
+  { input, outcome }: Operation<Input, Output>,
+): boolean {
+  return outcome.status === 'ok' && model.writes(input, outcome.output);
+}
+
+/** The longest contradiction that is listed without trying to summarize its start. */
+const readableMax = 8;
+
+/**
+ * The numbers of completed operations to try in a window. The first leaves the culprit some context. A longer
+ * window helps if an operation that the contradiction needs is pending at the cut, and a shorter one if the
+ * state is ambiguous there.
+ */
+const windowSizes = [4, 5, 6, 3, 2, 8, 1, 12, 16, 24, 32];
+
+/** Minimizes the first window that is not linearizable. Returns null if there is none. */
+function smallestInWindow<State, Input, Output>(
+  partition: Partition<State, Input, Output>,
+  culprit: Operation<Input, Output>,
+  budget: StepBudget,
+): SmallestSubHistory<State, Input, Output> | null {
+  const returned = partition.operations.filter((operation) => !isOpen(operation)).sort(compareReturns);
+  for (const size of windowSizes.filter((each) => each < returned.length)) {
+    if (budget.left <= 0) break;
+    const early = returned.slice(0, -size);
+    const { window, steps } = windowAfter(partition, new Set(early), Math.min(budget.left, budget.perSearch));
+    budget.left -= steps;
+    if (window === null || !window.operations.includes(culprit)) continue;
+    if (checkWithinBudget(window, window.operations, budget) === 'violation')
+      return { ...smallestSubHistory(window, culprit, budget), early };
   }
-  return { held: [...held.sort(compareReturns), culprit], smallest: decided && budget.left > 0 };
+  return null;
 }
 
 /** A position where the culprit cannot be linearized, and the reason. */

@@ -280,3 +280,20 @@ export function partsOf<State, Input, Output>(
 export function isOpen<Input, Output>({ outcome }: Operation<Input, Output>): boolean {
   return outcome.status !== 'ok';
 }
+
+/**
+ * Keeps the responses and return times of the `held` operations, and relaxes the rest. A relaxed write gets
+ * an unknown outcome, and a relaxed read is dropped. Relaxing can only make a history easier to linearize.
+ */
+export function holdingOnly<State, Input, Output>(
+  { operations, model }: Pick<Partition<State, Input, Output>, 'operations' | 'model'>,
+  held: (operation: Operation<Input, Output>) => boolean,
+): Operation<Input, Output>[] {
+  const left: Operation<Input, Output>[] = [];
+  for (const operation of operations) {
+    const { outcome, input } = operation;
+    if (outcome.status !== 'ok' || held(operation)) left.push(operation);
+    else if (model.writes(input, outcome.output)) left.push({ ...operation, outcome: { status: 'unknown' } });
+  }
+  return left;
+}

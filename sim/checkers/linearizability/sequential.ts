@@ -12,9 +12,11 @@
  */
 import type { Operation } from '../history/operation.ts';
 import { OperationFormatter } from './explanation.ts';
+import { minimize } from './minimize.ts';
 import {
   type Budget,
   fullModel,
+  holdingOnly,
   impossible,
   isOpen,
   Meter,
@@ -54,9 +56,53 @@ export function checkSequential<State, Input, Output>(
   const share = { ...budget, stepsMax: budget.stepsMax / parts.length };
   for (const part of parts.length > 1 ? parts : []) {
     const found = new Search([part], model).run(share, time);
-    if (found.verdict === 'violation') return found;
+    if (found.verdict === 'violation') return withContradiction(found, [part], model, budget, time);
   }
-  return new Search(parts, model).run(budget, time);
+  return withContradiction(new Search(parts, model).run(budget, time), parts, model, budget, time);
+}
+
+const explainingStepsMax = 2_000_000;
+const searchStepsMax = 200_000;
+/** A longer contradiction says less than the place where the search got stuck. */
+const listedMax = 12;
+
+/** Explains a violation by a few operations that contradict each other while all others are relaxed. */
+function withContradiction<State, Input, Output>(
+  result: SequentialResult,
+  parts: readonly (readonly Operation<Input, Output>[])[],
+  model: Model<State, Input, Output>,
+  { stepsMax }: Budget,
+  time: TimeText,
+): SequentialResult {
+  const [violation] = result.violations;
+  if (violation === undefined) return result;
+  const full = fullModel(model);
+  let left = Math.min(stepsMax, explainingStepsMax);
+  const contradicts = (held: readonly Operation<Input, Output>[]): boolean => {
+    const kept = new Set(held);
+    const relaxed = parts.map((operations) => holdingOnly({ operations, model: full }, (each) => kept.has(each)));
+    const search = new Search(relaxed, model);
+    const { verdict } = search.run({ stepsMax: Math.min(left, searchStepsMax) }, time);
+    left -= search.steps + completed.length;
+    return verdict === 'violation';
+  };
+  const completed = parts.flat().filter((operation) => !isOpen(operation));
+  // A search is cheapest if it holds one operation, and an impossible response needs no more.
+  const stuck = completed.filter(({ id }) => violation.operations.includes(id));
+  const alone = stuck.find((operation) => left > 0 && contradicts([operation]));
+  const held = alone === undefined ? minimize(completed, contradicts, () => left > 0) : [alone];
+  if (held.length > listedMax) return result;
+  held.sort((a, b) => byCall({ operation: a }, { operation: b }));
+  const formatter = new OperationFormatter(full, time);
+  const details = [
+    msg('history/contradiction-size', '{heading} {operations}:', {
+      heading: msg('history/contradiction', 'A contradiction has'),
+      operations: counted(held.length, 'operation'),
+    }),
+    ...held.map((operation) => indented(formatter.withTimes(operation))),
+  ];
+  const operations = held.map(({ id }) => id).reverse();
+  return { ...result, violations: [{ ...violation, atNs: held.at(-1)?.callNs ?? 0, details, operations }] };
 }
 
 interface Item<Input, Output> {
@@ -85,7 +131,7 @@ class Search<State, Input, Output> {
   private readonly open: Item<Input, Output>[] = [];
   private readonly first: Configuration<State>;
   private readonly seen = new Map<string, Configuration<State>[]>();
-  private steps = 0;
+  steps = 0;
 
   constructor(parts: readonly (readonly Operation<Input, Output>[])[], model: Model<State, Input, Output>) {
     this.model = fullModel(model);

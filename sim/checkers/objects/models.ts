@@ -26,6 +26,7 @@ import {
   listOf,
   same,
 } from './collections.ts';
+import { decimalSum } from './decimal.ts';
 import { logs } from './logs.ts';
 import { tallies } from './tallies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -340,11 +341,17 @@ export function counterModel({
   };
 }
 
+/** Options of `bankModel`. */
+export interface BankRules {
+  /** If true, a transfer may overdraw an account. Default: false. */
+  readonly negativeBalances?: boolean;
+}
+
 /**
  * Accounts: `transfer` of { from, to, amount }, which returns false on insufficient funds, and `read` of all
- * balances.
+ * balances. Amounts are added as decimals.
  */
-export function bankModel(balances: ReadonlyMap<unknown, number>): ObjectModel<ReadonlyMap<string, number>> {
+export function bankModel(balances: ReadonlyMap<unknown, number>, { negativeBalances = false }: BankRules = {}): ObjectModel<ReadonlyMap<string, number>> {
   return {
     ...object,
     initial: new Map([...balances].map(([account, balance]) => [dataText(account), balance])),
@@ -355,11 +362,12 @@ export function bankModel(balances: ReadonlyMap<unknown, number>): ObjectModel<R
         readonly to: unknown;
         readonly amount: number;
       };
-      const left = (held.get(dataText(from)) ?? 0) - amount;
-      if (output === false) return left < 0 ? held : impossible;
-      if (left < 0) return impossible;
+      const left = decimalSum([held.get(dataText(from)) ?? 0, -amount]);
+      const isCovered = negativeBalances || left >= 0;
+      if (output === false) return isCovered ? impossible : held;
+      if (!isCovered) return impossible;
       const next = new Map(held).set(dataText(from), left);
-      return next.set(dataText(to), (next.get(dataText(to)) ?? 0) + amount);
+      return next.set(dataText(to), decimalSum([next.get(dataText(to)) ?? 0, amount]));
     },
   };
 }

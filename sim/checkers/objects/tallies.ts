@@ -12,6 +12,7 @@ import { OperationFormatter } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
 import { type HistoryCheck, virtualTime } from '../linearizability/report.ts';
 import { responseOf, describeCall, listOf, outOfBounds } from './collections.ts';
+import { decimalSum } from './decimal.ts';
 import { type MessageField, msg, type StructuredMessage, type PendingMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { counted, indented, withRemark } from '../history/messages.ts';
@@ -221,9 +222,13 @@ const eventualCounterTally: Tally = {
   },
 };
 
-const bankTally: Tally = {
-  id: 'object/bank',
-  guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
+const bankTally = ({ negativeBalances }: { readonly negativeBalances: boolean }): Tally => ({
+  ...(negativeBalances
+    ? { id: 'object/bank-total', guarantee: 'All reads show the same sum of all accounts.' }
+    : {
+        id: 'object/bank',
+        guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
+      }),
   findViolations: (history) => {
     const reads = history.flatMap((operation) => {
       const { input, outcome } = operation;
@@ -234,8 +239,8 @@ const bankTally: Tally = {
       return [
         {
           operation,
-          sum: balances.reduce((a, b) => a + b, 0),
-          isBelow: balances.some((balance) => balance < 0),
+          sum: decimalSum(balances),
+          isBelow: !negativeBalances && balances.some((balance) => balance < 0),
           isEmpty: reported.includes(null),
         },
       ];
@@ -279,7 +284,7 @@ const bankTally: Tally = {
         : []),
     ]);
   },
-};
+});
 
 function repeated(values: readonly unknown[]): string[] {
   const seen = new Set<string>();
@@ -354,7 +359,8 @@ export const tallies = {
   set: checkWithTally(setTally),
   'total-queue': checkWithTally(totalQueueTally),
   'unique-ids': checkWithTally(uniqueIdsTally),
-  bank: checkWithTally(bankTally),
+  bank: checkWithTally(bankTally({ negativeBalances: false })),
+  'bank-negative-balances': checkWithTally(bankTally({ negativeBalances: true })),
   'counter-bounds': checkWithTally(counterBoundsTally),
   'eventual-counter': checkWithTally(eventualCounterTally),
 } as const;

@@ -143,8 +143,6 @@ export interface TransactionReport {
   readonly broken: readonly string[];
   /** One of each kind, those that break the weakest levels first. */
   readonly anomalies: readonly Anomaly[];
-  /** The number of register reads of a value that no transaction in the history wrote. They are ignored. */
-  readonly unwritten: number;
   /**
    * The number of keys whose write order is not fully known. If it is not 0, a level in `holds` may still be
    * violated.
@@ -176,7 +174,7 @@ export function checkIsolation(
   keys?: KeyOrder,
 ): TransactionReport {
   const graph = new Dependencies(transactions);
-  const { findings, unwritten, unordered } = new Versions(graph, keys);
+  const { findings, unordered } = new Versions(graph, keys);
   const anomalies = [...findings.values()].map(
     ({ name, summary, transactions: involved, count }): Anomaly => {
       const more =
@@ -204,7 +202,6 @@ export function checkIsolation(
     holds: holding.filter(strongest).map(({ name }) => name),
     broken: broken.filter(weakest).map(({ name }) => name),
     anomalies: anomalies.sort((a, b) => rankOf(a) - rankOf(b)),
-    unwritten,
     unordered,
   };
 }
@@ -231,18 +228,12 @@ export function checkLevel(
   time: TimeText,
   keys?: KeyOrder,
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
-  const { holds, broken, anomalies, unwritten, unordered } = checkIsolation(transactions, time, keys);
+  const { holds, broken, anomalies, unordered } = checkIsolation(transactions, time, keys);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
   const listed = (names: readonly string[]): MessageField =>
     names.length === 0 ? msg('isolation/no-level', 'nothing') : joined(names, 'and');
   const [kept, lost] = [listed(holds), listed(broken)];
   const status = breaking.length > 0 ? 'violated' : 'passed';
-  const unknown =
-    unwritten === 0
-      ? ''
-      : msg('isolation/unwritten-reads', '; {reads} of values that no recorded transaction wrote', {
-          reads: counted(unwritten, 'read'),
-        });
   const open =
     unordered === 0
       ? ''
@@ -251,11 +242,10 @@ export function checkLevel(
           '; as far as is known, because no read shows the order of all writes to {keys}',
           { keys: counted(unordered, 'key') },
         );
-  const detail = msg('isolation/summary', '{transactions}; keeps {kept}, breaks {lost}{unknown}{open}', {
+  const detail = msg('isolation/summary', '{transactions}; keeps {kept}, breaks {lost}{open}', {
     transactions: counted(transactions.length, 'transaction'),
     kept,
     lost,
-    unknown,
     open,
   });
   const violations = breaking.map(({ name, breaks, transactions: involved, picture, ...summary }, at) => {

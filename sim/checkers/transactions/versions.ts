@@ -111,8 +111,6 @@ class Key {
 
 export class Versions {
   readonly findings = new Map<Misread, Finding>();
-  /** The number of register reads of a value that no transaction in the history wrote. */
-  unwritten = 0;
   /** The number of keys whose write order is not fully known. They may hide undetected cycles. */
   unordered = 0;
   /** For each transaction, up to `sourcesMax` transactions whose register writes it read. */
@@ -504,11 +502,6 @@ export class Versions {
     for (const read of key.reads) {
       const value = read.value as TransactionValue;
       if (value === null) continue;
-      // The value may predate the history or come from an unrecorded client. Like Elle, do not report it.
-      if (!key.writes.has(value)) {
-        this.unwritten++;
-        continue;
-      }
       const write = this.writeOf(key, value, () => read);
       this.checkIntermediateRead(key, write ?? undefined, read);
       this.checkFutureRead(key, read, (own) => own === value);

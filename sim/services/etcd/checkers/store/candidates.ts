@@ -83,6 +83,7 @@ export class Candidates {
   private readonly hasComparedValue: Uint8Array;
   /** Per operation: 1 if it is one of several that explain what was seen in a slot. */
   private readonly wanted: Uint8Array;
+  private readonly all: readonly Candidate[];
   private readonly plan: PackedHistory;
   private readonly slots: Slots;
 
@@ -95,6 +96,7 @@ export class Candidates {
     this.deletedFrom = this.touchedFrom.slice();
     this.lowest = new Float64Array(plan.count).fill(Infinity);
     const all = plan.open.map((operation) => this.candidate(operation));
+    this.all = all;
     this.identified = this.identify(all);
     this.propagate();
     this.wanted = new Uint8Array(plan.count);
@@ -268,6 +270,17 @@ export class Candidates {
   }
 
   // --- slots with an observed change
+
+  /**
+   * Returns an operation that observed a change at this slot which no open operation can have made there, or -1.
+   * That response is impossible, whatever else was observed.
+   */
+  unexplainedObserver(slot: number): number {
+    const inTime = this.all.filter(({ lowest }) => lowest <= slot);
+    const isUnexplained = (seen: ObservedWrite): boolean =>
+      seen.seenBy >= 0 && !inTime.some((candidate) => explainsAll(candidate, [seen]));
+    return this.facts.evidence.get(slot)?.find(isUnexplained)?.seenBy ?? -1;
+  }
 
   private identify(all: readonly Candidate[]): (number[] | null)[] {
     const { facts, slots } = this;

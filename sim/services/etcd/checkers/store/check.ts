@@ -27,9 +27,10 @@ import { type Changes, changesOf } from './changes.ts';
 import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
+import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
-import { type Guess, StoreSearch, type StoreSearchResult } from './search.ts';
+import { type Restrictions, StoreSearch, type StoreSearchResult, unrestricted } from './search.ts';
 import { Slots } from './slots.ts';
 import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
@@ -148,9 +149,9 @@ function decide(
   if (ahead !== undefined) return violation(explainer.readAhead(ahead.by));
   for (const i of plan.unnumbered) optionalGrant(plan, slots, i);
   const compactions = new Compactions(plan, slots);
-  const search = (ruledOut: readonly Guess[]) =>
-    searchWith(plan, slots, compactions, history, budget, ruledOut);
-  const { found, order } = search([]);
+  const search = (restrictions: Restrictions, stepsMax = budget.stepsMax) =>
+    searchWith(plan, slots, compactions, history, { ...budget, stepsMax }, restrictions);
+  const { found, order } = search(unrestricted);
   if (found === null)
     return undecided('unknown', msg('store/too-many-unknown', 'too many operations without a response'));
   const { steps } = found;
@@ -158,46 +159,50 @@ function decide(
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
-  const makers = fittingLeases(plan, slots, found.makers, search);
-  if (makers === 'unknown')
-    return undecided(
-      'unknown',
-      msg('store/too-many-unknown', 'too many operations without a response'),
-      steps,
-    );
+  const makers = fittingLeases(plan, slots, found.makers, search, budget);
+  if (makers === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
   return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
 }
 
-const searchesMax = 16;
+/** Each repeated search rules out one more guess, and the searches nest. This keeps the stack shallow. */
+const ruledOutMax = 500;
 
 /**
- * Finds an order that also fits the lease operations. The search ignores lease errors, so it may let a lease
- * delete a key after a client found that lease gone. One of the guesses behind such a conflict must be wrong,
- * so this repeats the search without each guess in turn. Returns the makers of a fitting order, or the first
- * conflict if certainly none fits.
+ * Finds an order that also fits the lease operations. The first search ignores lease errors, so it may let a
+ * lease delete a key after a client found that lease gone. The second knows when leases had certainly ended. If
+ * a conflict remains, one of the guesses behind it must be wrong, so this repeats the search without each guess
+ * in turn. Returns the makers of a fitting order, or the first conflict if certainly none fits.
  */
 function fittingLeases(
   plan: PackedHistory,
   slots: Slots,
   first: Int32Array,
-  search: (ruledOut: readonly Guess[]) => SearchOutcome,
+  search: (restrictions: Restrictions, stepsMax: number) => SearchOutcome,
+  budget: Budget,
 ): Int32Array | LeaseClash | 'unknown' {
-  let searches = 0;
-  const fitting = (makers: Int32Array, ruledOut: readonly Guess[]): Int32Array | LeaseClash | 'unknown' => {
-    const clash = checkLeases(plan, slots, makers);
-    if (clash === null || clash === 'unknown') return clash ?? makers;
+  const firstClash = checkLeases(plan, slots, first);
+  if (firstClash === null || firstClash === 'unknown') return firstClash ?? first;
+  if (firstClash.guesses.length === 0) return firstClash;
+  const leaseEnds = leaseEndsOf(plan, slots);
+  let left = budget.stepsMax;
+  /** Returns null if no order avoids these guesses. */
+  const fitting = (ruledOut: Restrictions['ruledOut']): Int32Array | 'unknown' | null => {
+    if (left <= 0 || ruledOut.length > ruledOutMax || budget.isOver?.() === true) return 'unknown';
+    const { found } = search({ ruledOut, leaseEnds }, left);
+    if (found === null || found.verdict === 'unknown') return 'unknown';
+    // Every search replays the whole history, however few guesses it makes.
+    left -= found.steps + plan.count;
+    if (found.verdict === 'violation') return null;
+    const clash = checkLeases(plan, slots, found.makers);
+    if (clash === null || clash === 'unknown') return clash ?? found.makers;
     for (const guess of clash.guesses) {
-      const without = [...ruledOut, guess];
-      const found = ++searches > searchesMax ? null : search(without).found;
-      if (found === null || found.verdict === 'unknown') return 'unknown';
-      if (found.verdict === 'violation') continue;
-      const other = fitting(found.makers, without);
-      if (other === 'unknown' || other instanceof Int32Array) return other;
+      const other = fitting([...ruledOut, guess]);
+      if (other !== null) return other;
     }
-    return clash;
+    return null;
   };
-  return fitting(first, []);
+  return fitting([]) ?? firstClash;
 }
 
 /** The step limit for each search made while explaining a violation. */
@@ -245,7 +250,7 @@ function searchWith(
   compactions: Compactions,
   history: Observed,
   budget: Budget,
-  ruledOut: readonly Guess[],
+  restrictions: Restrictions,
 ): SearchOutcome {
   const [firstOpen] = slots.open;
   const search = (watched: WatchConstraints | null): SearchOutcome => {
@@ -253,7 +258,7 @@ function searchWith(
     const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
     if (firstOpen !== undefined && order === null) return { found: null, order };
     return {
-      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, ruledOut),
+      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, restrictions),
       order,
     };
   };

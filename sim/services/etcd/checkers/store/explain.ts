@@ -4,6 +4,7 @@
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_history.ts';
+import { minimize } from '../../../../checkers/linearizability/minimize.ts';
 import type { TimeText } from '../../../../checkers/linearizability/report.ts';
 import type { CandidateOrder } from './candidate_order.ts';
 import { hasWritten, Role } from './columns.ts';
@@ -264,6 +265,15 @@ export class StoreExplainer {
   ): Finding {
     const { formatter, plan } = this;
     const revision = slot + slots.initial;
+    const observer = order?.candidates.unexplainedObserver(slot) ?? -1;
+    if (observer >= 0) {
+      const summary = msg(
+        'store/unexplained-write',
+        '{operation}: but no operation can have written that at revision {revision}',
+        { operation: formatter.name(this.operation(observer)), revision },
+      );
+      return this.finding(summary, observer, [], revision);
+    }
     const bucket = Array.from(
       slots.bucket.subarray(slots.bucketStart[slot] as number, slots.bucketStart[slot + 1] as number),
     );
@@ -364,23 +374,12 @@ export class SubHistory {
     return { held: this.withCulprit(others), smallest: false };
   }
 
-  /** Removes halves first, then ever smaller chunks, then single operations. */
   private shrink(from: readonly number[]): Contradiction {
-    let held = [...from];
-    for (let piece = Math.max(1, held.length >> 1); held.length > 0 && this.left > 0;) {
-      let dropped = false;
-      for (let at = 0; at < held.length && this.left > 0;) {
-        const rest = [...held.slice(0, at), ...held.slice(at + piece)];
-        if (this.contradicts(rest)) {
-          held = rest;
-          dropped = true;
-        } else {
-          at += piece;
-        }
-      }
-      if (piece > 1) piece = Math.min(piece >> 1, Math.max(1, held.length >> 1));
-      else if (!dropped) break;
-    }
+    const held = minimize(
+      from,
+      (kept) => this.contradicts(kept),
+      () => this.left > 0,
+    );
     return { held: this.withCulprit(held), smallest: this.decided && this.left > 0 };
   }
 

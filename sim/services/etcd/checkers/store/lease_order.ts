@@ -183,7 +183,7 @@ function isWrong(operations: readonly LeaseOperation[]): boolean {
  * Interprets an operation on a single lease. Returns null if it reveals nothing. `isMaker` is true if the
  * replay assigned it a revision.
  */
-function leaseEventOf(
+export function leaseEventOf(
   operation: EtcdOperation,
   isMaker: boolean,
   lives: PackedHistory['lives'],

@@ -14,6 +14,7 @@ import { type Budget, Meter } from '../../../../checkers/linearizability/model.t
 import type { CandidateOrder } from './candidate_order.ts';
 import { Plain, Role } from './columns.ts';
 import type { Compactions } from './errors_and_compactions.ts';
+import type { LeaseEnds } from './lease_ends.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
 import type { Clash } from './reads.ts';
 import { Replay } from './replay.ts';
@@ -38,8 +39,18 @@ export interface Guess {
   readonly slot: number;
 }
 
+/** What a search must respect in addition to the responses that carry a revision. */
+export interface Restrictions {
+  /** Guesses that must not be made again. */
+  readonly ruledOut: readonly Guess[];
+  readonly leaseEnds: LeaseEnds | null;
+}
+
+export const unrestricted: Restrictions = { ruledOut: [], leaseEnds: null };
+
 export interface StoreSearchResult {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
+  /** The mismatch at the highest slot that the search reached. Earlier ones only refute wrong guesses. */
   readonly clash: StoreClash | null;
   readonly steps: number;
   /** Per slot, the operation that produced it. Valid only if linearizable. */
@@ -68,7 +79,7 @@ export class StoreSearch {
   private readonly compactions: Compactions;
   private readonly watched: WatchConstraints | null;
   private readonly makers: Int32Array;
-  private ruledOut: readonly Guess[] = [];
+  private restrictions = unrestricted;
   private steps = 0;
   private clash: StoreClash | null = null;
   private tried: readonly number[] = [];
@@ -135,9 +146,8 @@ export class StoreSearch {
     this.fills = new Int32Array(operations).fill(-1);
   }
 
-  /** `ruledOut`: guesses that must not be made again. */
-  run(budget: Budget, ruledOut: readonly Guess[]): StoreSearchResult {
-    this.ruledOut = ruledOut;
+  run(budget: Budget, restrictions: Restrictions): StoreSearchResult {
+    this.restrictions = restrictions;
     const meter = new Meter(budget);
     let openAt = 0;
     const { slots } = this;
@@ -209,7 +219,24 @@ export class StoreSearch {
   }
 
   private observe(slot: number): Blame | null {
-    return this.blameOf(this.responses.observe(slot, this.makers[slot] as number));
+    return this.blameOf(this.responses.observe(slot, this.makers[slot] as number) ?? this.endLeases(slot));
+  }
+
+  /** Ends the leases that a client found gone by this slot. None of them may still have a key. */
+  private endLeases(slot: number): WrongResponse | null {
+    const { store, plan } = this;
+    for (const lease of this.restrictions.leaseEnds?.bySlot.get(slot) ?? []) {
+      if (store.hasKeys(lease)) {
+        const key = store.firstKey(lease);
+        const text = msg('lease/state', 'lease {lease} {state}', {
+          lease: String(plan.leases.leases[lease]),
+          state: msg('lease/revoked', 'had been revoked'),
+        });
+        return { ...about(text), key, from: store.lastSure[key] as number, operation: -1, slot };
+      }
+      store.end(lease, 1);
+    }
+    return null;
   }
 
   private result(verdict: StoreSearchResult['verdict']): StoreSearchResult {
@@ -243,8 +270,9 @@ export class StoreSearch {
       this.position[index] = at;
       return null;
     }
-    if (list.length === 0 || this.clash === null) {
-      this.clash = { operation: -1, slot: slots.open[index] as number, text: null, key: null };
+    const slot = slots.open[index] as number;
+    if (slot > (this.clash?.slot ?? -1)) {
+      this.clash = { operation: -1, slot, text: null, key: null };
       this.tried = list;
     }
     return this.blameAt(index);
@@ -300,8 +328,9 @@ export class StoreSearch {
   }
 
   private isRuledOut(operation: number, slot: number): boolean {
-    for (const guess of this.ruledOut) if (guess.operation === operation && guess.slot === slot) return true;
-    return false;
+    const { ruledOut, leaseEnds } = this.restrictions;
+    for (const guess of ruledOut) if (guess.operation === operation && guess.slot === slot) return true;
+    return leaseEnds?.tooLate.has(operation) === true;
   }
 
   /** A txn that reads a compacted revision fails and has no effect. */
@@ -407,12 +436,8 @@ export class StoreSearch {
     if (wrong === null) return null;
     this.steps++;
     const { operation, slot: s, key, from, until, text } = wrong;
-    this.clash = {
-      operation,
-      slot: s,
-      text,
-      key: key < 0 ? null : (this.plan.table.keys[key] as ByteString),
-    };
+    if (s >= (this.clash?.slot ?? -1))
+      this.clash = { operation, slot: s, text, key: key < 0 ? null : (this.plan.table.keys[key] as ByteString) };
     const blame = new Blame();
     const { open, initial } = this.slots;
     const last = Math.min(s, until - initial);

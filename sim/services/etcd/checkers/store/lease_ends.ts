@@ -1,0 +1,66 @@
+/**
+ * Derives from "lease not found" responses when a lease had ended, so that the search stops guessing that open
+ * puts attached keys to it later.
+ *
+ *     grant(7) |---|   put(a, lease 7) = not found |---|   put(b, lease 7) |--- no response
+ *                                                          ^ cannot have produced a revision
+ *
+ * This holds only for a lease id that was granted once, and for a response that follows the grant.
+ */
+import { type EtcdOperation, type LeaseId } from '../history/etcd_history.ts';
+import { addTo } from './candidates.ts';
+import { leaseEventOf } from './lease_order.ts';
+import type { PackedHistory } from './packed_history.ts';
+import { returnedBefore, type Slots } from './slots.ts';
+
+/** What a history proves about the ends of its leases. */
+export interface LeaseEnds {
+  /** Per slot: the leases, by number, that had ended before the next revision. */
+  readonly bySlot: ReadonlyMap<number, readonly number[]>;
+  /** The open operations that use or end a lease, and were called after it had ended. */
+  readonly tooLate: ReadonlySet<number>;
+}
+
+/** The operations on one lease, by index. */
+interface LeaseOperations {
+  readonly grants: number[];
+  /** Completed operations that show that it had been granted. */
+  readonly alive: number[];
+  /** Completed operations that found it absent. */
+  readonly gone: number[];
+  /** Puts and revokes without a response, and its expiry. */
+  readonly open: number[];
+}
+
+/** Finds the leases that certainly ended, and when. */
+export function leaseEndsOf(plan: PackedHistory, slots: Slots): LeaseEnds {
+  const bySlot = new Map<number, number[]>();
+  const tooLate = new Set<number>();
+  const isAfter = (earlier: readonly number[], operation: EtcdOperation): boolean =>
+    earlier.some((i) => returnedBefore(plan.at(i), operation));
+  for (const [lease, { grants, alive, gone, open }] of byLease(plan)) {
+    const ended = gone.filter((i) => isAfter(alive, plan.at(i)));
+    if (grants.length !== 1 || ended.length === 0) continue;
+    const slot = ended.reduce((first, i) => Math.min(first, slots.highestBucket(i)), Infinity);
+    addTo(bySlot, slot, plan.leases.find(lease));
+    for (const i of open) if (isAfter(ended, plan.at(i))) tooLate.add(i);
+  }
+  return { bySlot, tooLate };
+}
+
+function byLease(plan: PackedHistory): Map<LeaseId, LeaseOperations> {
+  const leases = new Map<LeaseId, LeaseOperations>();
+  for (const [i, operation] of plan.keptOperations()) {
+    const event = leaseEventOf(operation, true, plan.lives);
+    if (event === null) continue;
+    const [lease, input, output] = event;
+    const own = leases.get(lease) ?? { grants: [], alive: [], gone: [], open: [] };
+    leases.set(lease, own);
+    if (input === 'grant') {
+      if (output !== 'refused') own.grants.push(i);
+      if (output !== undefined) own.alive.push(i);
+    } else if (operation.outcome.status !== 'ok') own.open.push(i);
+    else own[output === 'refused' ? 'gone' : 'alive'].push(i);
+  }
+  return leases;
+}
