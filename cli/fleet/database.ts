@@ -4,7 +4,7 @@
  * that never contain the password.
  *
  *     builds --< campaigns --< ranges (of one scenario's seeds) --< results (one per seed)
- *                                 \--< failures (one per signature)
+ *                                 \--< failures (one per signature) --< sightings (its seeds in each range)
  *     batches (throughput and coverage of each finished batch)
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
 /** The version of the table and job formats. */
-const format = 2;
+const format = 3;
 const postgresMin = 13;
 export const queueName = 'jobs';
 
@@ -32,6 +32,7 @@ const tables = `
     first_seed bigint not null, next_seed bigint not null, end_seed bigint, turn float8 not null default 0,
     done bigint not null default 0, failed bigint not null default 0, wall_ms bigint not null default 0);
   create index on fleet.ranges (campaign);
+  create index on fleet.ranges (scenario);
   create index on fleet.ranges (campaign) where end_seed is null or next_seed < end_seed;
   create table fleet.results (seed bigint, range int, passed boolean not null, digest text, primary key (range, seed));
   create table fleet.batches (
@@ -42,6 +43,7 @@ const tables = `
     range int not null references fleet.ranges, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
     last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
+  create table fleet.sightings (failure int references fleet.failures, range int references fleet.ranges, seeds bigint not null, primary key (failure, range));
   create table fleet.format as select ${format} as format;`;
 
 /** A possibly transient database error. Workers retry after it. */

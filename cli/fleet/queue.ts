@@ -14,6 +14,7 @@
  */
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import type { Build } from './builds.ts';
+import { closeFixed, lockFailures } from './closing.ts';
 import { type Database, queueName, type Sql, within } from './database.ts';
 import { formatViolation } from '../../sim/api/format.ts';
 
@@ -30,7 +31,7 @@ export interface Batch {
  *
  * - 'investigate' shrinks it and bisects the builds.
  * - 'notify' sends the webhook notification.
- * - 'recheck' tests whether a newer build still has it.
+ * - 'recheck' tries its seed in a newer build.
  *
  * These values are stored in the database.
  */
@@ -332,9 +333,15 @@ export async function record(
     for (const { signature } of result.failures.slice(0, 1))
       causes.set(signature, [...(causes.get(signature) ?? []), result]);
   }
-  // Take the locks in sorted order to avoid deadlocks between workers.
-  for (const [, failed] of [...causes].sort(([a], [b]) => (a < b ? -1 : 1)))
-    await recordFailure(db, sql, range, failed);
+  const older = await sql<{ id: number }>(
+    `select f.id from fleet.failures f join fleet.ranges found on found.id = range
+     where package = $1 and scenario = $2 and closed_by is null and last_build < $3`,
+    range.package,
+    range.scenario,
+    range.build,
+  );
+  if (causes.size + older.length > 0) await lockFailures(sql, range.package);
+  for (const failed of causes.values()) await recordFailure(db, sql, range, failed);
   await sql(
     `with seeds as (insert into fleet.results select seed, $1, passed, digest from jsonb_to_recordset($2::text::jsonb) as r (seed bigint, passed boolean, digest text)),
      batch as (insert into fleet.batches (machine, seeds, wall_ms, goals, failpoints) values ($3, $4::int, $5::int, $6::text::jsonb, $7::text::jsonb))
@@ -347,6 +354,10 @@ export async function record(
     JSON.stringify(Object.fromEntries(goals)),
     JSON.stringify(Object.fromEntries(failpoints)),
     results.filter(({ passed }) => !passed).length,
+  );
+  await closeFixed(
+    sql,
+    older.map(({ id }) => id),
   );
 }
 
@@ -365,19 +376,26 @@ async function recordFailure(
     failures: [failure = { signature: '', id: '', message: '' }],
   } = failed[0] as Result;
   const cause = [range.package, storable(failure.signature), range.build, failed.length];
-  await sql(`select pg_advisory_xact_lock(hashtext('fleet.failures'), hashtext($1))`, cause[1]);
-  const known = await sql(
+  const countSighting = (id: number): Promise<unknown> =>
+    sql(
+      `insert into fleet.sightings as g values ($1, $2, $3) on conflict (failure, range) do update set seeds = g.seeds + $3`,
+      id,
+      range.id,
+      failed.length,
+    );
+  const [known] = await sql<{ id: number }>(
     `update fleet.failures set seeds = seeds + $4, last_seen = now(), last_build = greatest(last_build, $3) where id = (
        select min(id) from fleet.failures where package = $1 and signature = $2 and (closed_by is null or closed_by > $3)) returning id`,
     ...cause,
   );
-  if (known.length > 0) return;
-  const made = await sql<{ id: number }>(
+  if (known !== undefined) return void (await countSighting(known.id));
+  const [{ id } = { id: 0 }] = await sql<{ id: number }>(
     'insert into fleet.failures (package, signature, last_build, seeds, message, range, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
     ...cause,
     storable(formatViolation(failure)),
     range.id,
     Number(seed),
   );
-  await enqueueTasks(db, sql, ...made.map(({ id }): FailureTask => ({ kind: 'investigate', failure: id })));
+  await countSighting(id);
+  await enqueueTasks(db, sql, { kind: 'investigate', failure: id });
 }

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { shellQuote } from '../../core/serve/host/printing.ts';
 import type { CampaignRow, FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
+import { absencesOf } from './closing.ts';
 import type { Database, Sql } from './database.ts';
 import { countJobs } from './queue.ts';
 import { grouped, plural } from '../../sim/api/format.ts';
@@ -21,7 +22,7 @@ const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 export async function failuresOf(sql: Sql, only: number | null = null): Promise<FleetFailure[]> {
   const nameOf = (column: string): string => `(select name from fleet.builds where id = ${column})`;
   const rows = await sql<
-    Omit<FleetFailure, 'reproduce'> & { scenario: string; seed: number; flags: string[] }
+    Omit<FleetFailure, 'reproduce' | 'absence'> & { scenario: string; seed: number; flags: string[] }
   >(
     `select f.id, message, f.seeds, shrunk, scenario, seed, flags, case when trace is not null then 'failures/' || f.id || '.detcd' end as trace,
        ${nameOf('build')} as build, ${nameOf('first_bad')} as "firstBad", ${nameOf('closed_by')} as "closedBy"
@@ -29,8 +30,11 @@ export async function failuresOf(sql: Sql, only: number | null = null): Promise<
      where f.id = coalesce($1, f.id) order by closed_by is not null, f.id desc limit ${limits.failures}`,
     only,
   );
+  const open = rows.filter(({ closedBy }) => closedBy === null).map(({ id }) => id);
+  const absences = await absencesOf(sql, open);
   return rows.map(({ scenario, seed, flags, ...row }) => ({
     ...row,
+    absence: absences.get(row.id)?.absence ?? null,
     reproduce: ['npx', 'detcd', 'run', scenario, '--seed', String(seed), ...flags]
       .map((word) => (/^--\w+$/.test(word) ? word : shellQuote(word)))
       .join(' '),
@@ -73,6 +77,7 @@ export function failureLines({
   build,
   firstBad,
   closedBy,
+  absence,
   shrunk,
   reproduce,
 }: FleetFailure): string[] {
@@ -82,6 +87,11 @@ export function failureLines({
   return [
     head,
     `  in ${build}; first bad: ${firstBad ?? 'not known yet'}`,
+    ...(absence === null
+      ? []
+      : [
+          `  not seen in ${plural(absence.passedSeeds, 'seed')} of newer builds; at its rate, ${grouped(absence.neededSeeds)} distinct passing seeds close it`,
+        ]),
     ...faultLines,
     `  reproduce: ${reproduce}`,
   ];

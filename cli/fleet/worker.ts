@@ -11,6 +11,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Build, BuildHashMismatchError, type UnpackedBuild, type BuildWorkspace } from './builds.ts';
+import { closeFixed, lockFailures } from './closing.ts';
 import { type Database, DatabaseError, queueName, type Sql } from './database.ts';
 import {
   type Batch,
@@ -217,16 +218,13 @@ export class FleetWorker {
     const range = await seedRangeOf(this.sql, failure.range);
     if (kind === 'investigate') return this.investigate(failure, range);
     const isThere = await this.reproduces(build, failure, range);
-    if (isThere === null) return nothing;
-    if (isThere)
-      return (sql) =>
-        sql('update fleet.failures set last_build = greatest(last_build, $2) where id = $1', id, build);
-    return (sql) =>
-      sql(
-        'update fleet.failures set closed_by = least(closed_by, $2) where id = $1 and last_build < $2',
-        id,
-        build,
-      );
+    return async (sql) => {
+      await lockFailures(sql, range.package);
+      if (isThere === true)
+        await sql('update fleet.failures set last_build = greatest(last_build, $2) where id = $1', id, build);
+      // These few seeds close nothing. The campaigns may have passed enough while this task was waiting.
+      await closeFixed(sql, [id]);
+    };
   }
 
   /** Whether the build reproduces the failure. Returns null if the build cannot run the scenario. */

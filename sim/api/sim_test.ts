@@ -1,8 +1,7 @@
 /**
  * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as z from 'zod';
 import { findScenario } from '../../scenarios/catalogue.ts';
@@ -21,6 +20,7 @@ import { completeScenario } from './complete_scenario.ts';
 import { plural } from './format.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
+import { corpusPath, readCorpus, saveRegression, seedOf, withStoredFaults } from './regressions.ts';
 import { differenceLines, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { callerOf } from './user_code.ts';
@@ -59,10 +59,6 @@ const optionsSchema = overridesSchema.extend({
     .optional(),
 });
 const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);
-const corpusSchema = z.record(z.string(), z.array(z.string().regex(/^\d+$/, 'a string of digits')));
-
-/** Seeds that have failed before, by test name. They are stored in a JSON file that users should commit. */
-export type Corpus = Readonly<Record<string, readonly string[]>>;
 
 /** A seed failed, or a goal was never reached. The message has the command that reproduces it. */
 export class SimTestError extends Error {
@@ -151,7 +147,7 @@ export async function runSimTest(
   const scenario = completeScenario(given, options.file ?? testPath);
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
-  const known = corpus[name] ?? [];
+  const known = (corpus[name] ?? []).map(seedOf);
   const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
   const seeds = seedsFor(options, known);
   if (seeds.length === 0) {
@@ -160,11 +156,11 @@ export async function runSimTest(
     );
   }
   for (const seed of seeds) {
-    const request = requestFor(scenario, seed, options);
+    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, name, corpus);
     const { file, problem } = runSeed(request, seed === seeds[0]);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options)) return;
-      if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
+      saveRegression(corpusFile, name, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
@@ -172,7 +168,7 @@ export async function runSimTest(
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
-      if (file !== null && named !== null)
+      if (file !== null && named !== null && request.faultSchedule === undefined)
         lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
       throw new SimTestError(lines.join('\n'));
     }
@@ -303,26 +299,4 @@ function writeTimeline(file: RunFile): string {
 
 function quoted(word: string): string {
   return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
-/** `a/b.test.ts` keeps its seeds in `a/testdata/b.seeds.json`. */
-export function corpusPath(testPath: string): string {
-  const base = basename(testPath).replace(/(?:\.(?:test|spec))?\.[cm]?[jt]sx?$/, '');
-  return join(dirname(testPath), 'testdata', `${base}.seeds.json`);
-}
-
-function readCorpus(path: string): Corpus {
-  if (!existsSync(path)) return {};
-  let value: unknown;
-  try {
-    value = JSON.parse(readFileSync(path, 'utf8'));
-  } catch (error) {
-    throw new UsageError(`${path}: expected JSON: ${String(error)}`);
-  }
-  return checkInput(corpusSchema, value, path) as Corpus;
-}
-
-function writeCorpus(path: string, corpus: Corpus): void {
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, `${JSON.stringify(corpus, null, 2)}\n`);
 }

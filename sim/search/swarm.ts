@@ -1,5 +1,5 @@
 /**
- * Plans a swarm's runs and aggregates their results. Failures are grouped by `violationKey`.
+ * Plans a swarm's runs and aggregates their results. Failures are grouped by `failureSignature`.
  *
  * Some runs are canaries, which have an injected bug. If no canary fails, the swarm itself is broken.
  */
@@ -9,7 +9,7 @@ import { isAnnotation } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { createViolation, violationKey, type Violation } from '../trace/violation.ts';
+import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -104,7 +104,7 @@ export interface SwarmResult {
 }
 
 interface Failure extends Violation {
-  /** Failures are grouped by this key, which is derived from `violationKey`. */
+  /** Failures are grouped by this key, which is derived from `failureSignature`. */
   readonly signature: string;
 }
 
@@ -164,7 +164,7 @@ export function brokenResult(
     reached: [],
     missed: [],
     faults: {},
-    failures: [failure(violation, origin)],
+    failures: [failure(run.scenario, violation, origin)],
   };
 }
 
@@ -195,20 +195,20 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
   return Object.fromEntries([...counts].sort(([a], [b]) => compareStrings(a, b)));
 }
 
-function failuresOf({ verdict }: RunInfo): Failure[] {
+function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
-    return verdict.violations.slice(0, failuresMax).map((each) => failure(each));
+    return verdict.violations.slice(0, failuresMax).map((each) => failure(scenario, each));
   // The run has no violation but did not pass, so some check was inconclusive.
   return verdict.checks
     .filter(({ status }) => status === 'unknown' || status === 'violated')
     .slice(0, failuresMax)
     .map(({ id, status, detail = '' }) =>
-      failure(createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0)),
+      failure(scenario, createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0)),
     );
 }
 
-function failure(violation: Violation, origin?: string): Failure {
-  const key = violationKey(violation);
+function failure(scenario: string, violation: Violation, origin?: string): Failure {
+  const key = failureSignature(scenario, violation);
   const signature = origin === undefined ? key : `${key} ${origin}`;
   return { ...violation, signature, details: violation.details.slice(0, linesMax) };
 }

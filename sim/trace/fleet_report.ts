@@ -42,7 +42,17 @@ export interface FleetFailure {
   readonly reproduce: string;
   readonly firstBad: string | null;
   readonly closedBy: string | null;
+  /** For an open failure that the newest builds have not had: how close it is to being closed. Else null. */
+  readonly absence: FailureAbsence | null;
   readonly shrunk: readonly string[];
   /** The URL of the failure's trace, relative to the report. */
   readonly trace: string | null;
+}
+
+/** The evidence that a failure is fixed. */
+export interface FailureAbsence {
+  /** The distinct seeds that have passed in builds newer than the last one that had the failure. */
+  readonly passedSeeds: number;
+  /** The number of such seeds that closes it, at 99 % confidence. */
+  readonly neededSeeds: number;
 }

@@ -96,3 +96,14 @@ export function violationKey({
   );
   return `${id} ${lines.join(' ') || messageId}`;
 }
+
+/**
+ * Identifies a failure across seeds and builds, for swarms and the fleet: its scenario, property and location.
+ * Without a location, the kind of message stands for the place in the checker that reported it. That does not
+ * hold for a history checker, which describes one bug as a stale read in one seed and as a lost write in the
+ * next.
+ */
+export function failureSignature(scenario: string, violation: Violation): string {
+  const isOfHistory = violation.operations.length > 0;
+  return `${scenario} ${violationKey(isOfHistory ? { ...violation, messageId: 'history' } : violation)}`;
+}

@@ -88,7 +88,7 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
 }
 
 function fleetFailure(
-  { id, seeds, message, build, firstBad, closedBy, shrunk, reproduce, trace }: FleetFailure,
+  { id, seeds, message, build, firstBad, closedBy, absence, shrunk, reproduce, trace }: FleetFailure,
   address: string | null,
 ): HTMLElement {
   const file =
@@ -103,6 +103,13 @@ function fleetFailure(
       { class: 'quiet' },
       t`Seen in ${build}. First bad: ${firstBad ?? t`not known yet`}.${closedBy === null ? '' : t` Closed by ${closedBy}.`}`,
     ),
+    absence === null
+      ? null
+      : h(
+          'p',
+          { class: 'quiet' },
+          t`Not seen in ${count(absence.passedSeeds)} seeds of newer builds. At its rate, ${count(absence.neededSeeds)} distinct passing seeds close it.`,
+        ),
     shrunk.length === 0
       ? null
       : h(

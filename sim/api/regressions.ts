@@ -1,0 +1,158 @@
+/**
+ * The runs that `simTest` keeps because they once failed. They are stored by test name in a JSON file that
+ * users commit.
+ *
+ * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the faults
+ * are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed either, the
+ * test says so.
+ */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import * as z from 'zod';
+import { checkInput, UsageError } from '../base/input.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import { dataText } from '../checkers/linearizability/model.ts';
+import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+
+/** A run that failed. */
+export interface Regression {
+  readonly seed: string;
+  /** The run's machines and clients, in the order in which its faults number them. */
+  readonly machines: readonly string[];
+  readonly faults: readonly ScheduledFault[];
+}
+
+/** The failed runs by test name. A run that threw has no fault schedule, and is stored as its seed. */
+export type Corpus = Readonly<Record<string, readonly (string | Regression)[]>>;
+
+const seedSchema = z.string().regex(/^\d+$/, 'a string of digits');
+const regressionSchema = z.strictObject({
+  seed: seedSchema,
+  machines: z.array(z.string()),
+  // The run validates the rest, because its services define the kinds of fault.
+  faults: z.array(z.looseObject({ atNs: z.number(), kind: z.string() })),
+});
+const corpusSchema = z.record(
+  z.string(),
+  z.array(z.union([seedSchema, regressionSchema], 'a string of digits, or { seed, machines, faults }')),
+);
+
+/** `a/b.test.ts` keeps its seeds in `a/testdata/b.seeds.json`. */
+export function corpusPath(testPath: string): string {
+  const base = basename(testPath).replace(/(?:\.(?:test|spec))?\.[cm]?[jt]sx?$/, '');
+  return join(dirname(testPath), 'testdata', `${base}.seeds.json`);
+}
+
+/** Returns an empty corpus if the file does not exist. Throws UsageError if it is invalid. */
+export function readCorpus(path: string): Corpus {
+  if (!existsSync(path)) return {};
+  let value: unknown;
+  try {
+    value = JSON.parse(readFileSync(path, 'utf8'));
+  } catch (error) {
+    throw new UsageError(`${path}: expected JSON: ${String(error)}`);
+  }
+  return checkInput(corpusSchema, value, path) as Corpus;
+}
+
+/** Returns the seed of an entry in a corpus. */
+export function seedOf(entry: string | Regression): string {
+  return typeof entry === 'string' ? entry : entry.seed;
+}
+
+/** Stores a failed run of a test, unless its seed is stored already. `info` is undefined if the run threw. */
+export function saveRegression(path: string, test: string, seed: string, info: RunInfo | undefined): void {
+  const corpus = readCorpus(path);
+  const known = corpus[test] ?? [];
+  if (known.some((entry) => seedOf(entry) === seed)) return;
+  const faults = info === undefined ? [] : faultsOf(info);
+  const entry = info === undefined || faults.length === 0 ? seed : { seed, machines: machinesOf(info), faults };
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, `${formatJson({ ...corpus, [test]: [...known, entry] }, '')}\n`);
+}
+
+/** Indents JSON, but keeps each fault on one line, so that the file stays readable in a review. */
+function formatJson(value: unknown, indent: string): string {
+  const isFault = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
+  if (typeof value !== 'object' || value === null || isFault) return JSON.stringify(value);
+  const inner = `${indent}  `;
+  const isList = Array.isArray(value);
+  const lines = Object.entries(value).map(
+    ([key, each]) => `${inner}${isList ? '' : `${JSON.stringify(key)}: `}${formatJson(each, inner)}`,
+  );
+  return `${isList ? '[' : '{'}\n${lines.join(',\n')}\n${indent}${isList ? ']' : '}'}`;
+}
+
+function faultsOf({ faultSchedule }: RunInfo): ScheduledFault[] {
+  return faultSchedule.filter((fault) => !isAnnotation(fault));
+}
+
+function machinesOf({ lanes }: RunInfo): string[] {
+  return lanes.slice(1).map(({ name }) => name);
+}
+
+/** Returns the stored faults that a run did not inject. */
+function missingFrom(info: RunInfo, { faults }: Regression): ScheduledFault[] {
+  const injected = new Set(faultsOf(info).map((fault) => dataText(JSON.parse(JSON.stringify(fault)))));
+  return faults.filter((fault) => !injected.has(dataText(fault)));
+}
+
+/** How to run a stored regression now. */
+export interface RegressionPlan {
+  readonly request: RunRequest;
+  /** Why the stored faults no longer apply. Null if they do. */
+  readonly stale: StructuredMessage | null;
+}
+
+/**
+ * Returns `request`, which runs the seed's nemesis, if that fails or still injects the stored faults. Otherwise
+ * returns a replay of those faults, if they apply or make the run fail.
+ */
+export function planRegression(request: RunRequest, stored: Regression): RegressionPlan {
+  const drawn = tryRun(request);
+  // The test runs it again, and reports what went wrong.
+  if (drawn instanceof Error || !drawn.verdict.passed) return { request, stale: null };
+  const machines = machinesOf(drawn);
+  if (stored.machines.some((name, at) => machines[at] !== name)) {
+    const fields = { stored: stored.machines, machines };
+    const stale = msg('regression/other-machines', 'they were for {stored}, and the run has {machines}', fields);
+    return { request, stale };
+  }
+  if (missingFrom(drawn, stored).length === 0) return { request, stale: null };
+  const replay = { ...request, faultSchedule: stored.faults };
+  const replayed = tryRun(replay);
+  if (replayed instanceof UsageError)
+    return { request, stale: msg('regression/invalid-fault', 'one is invalid: {reason}', { reason: replayed.message }) };
+  if (replayed instanceof Error || !replayed.verdict.passed) return { request: replay, stale: null };
+  const missing = missingFrom(replayed, stored);
+  const [first] = missing;
+  if (first === undefined) return { request: replay, stale: null };
+  const stale = msg(
+    'regression/faults-skipped',
+    '{skipped} of {total} could not be injected, starting with the {kind} at {atNs}',
+    { skipped: missing.length, total: stored.faults.length, kind: first.kind, atNs: first.atNs },
+  );
+  return { request, stale };
+}
+
+function tryRun(request: RunRequest): RunInfo | Error {
+  try {
+    return runScenario(request).info;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+/** Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply. */
+export function withStoredFaults(request: RunRequest, path: string, test: string, corpus: Corpus): RunRequest {
+  const stored = corpus[test]?.find((entry) => seedOf(entry) === request.seed);
+  if (stored === undefined || typeof stored === 'string') return request;
+  const plan = planRegression(request, stored);
+  if (plan.stale !== null)
+    process.stderr.write(
+      `simTest('${test}'): the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
+    );
+  return plan.request;
+}
