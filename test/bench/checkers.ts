@@ -199,7 +199,7 @@ function benchReading(): Figure {
   const text = lines.splice(0).join('');
   const value = milliseconds(
     () => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict,
-    'linearizable',
+    'passed',
   );
   return {
     name: 'store: 1M operations as JSON lines, parsed and checked',
@@ -237,7 +237,7 @@ export function* benchTransactions(): Generator<Figure> {
     );
     const text = asEdn(history);
     const check = (): string => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict;
-    const value = milliseconds(check, 'linearizable');
+    const value = milliseconds(check, 'passed');
     const name = `transactions: 100k on lists of ${writesPerKey}, 20 clients, parsed and checked`;
     yield { name, unit: 'ms', value, target: 5000, lower: true };
     if (jar === null) continue;

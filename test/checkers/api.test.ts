@@ -66,7 +66,7 @@ it('checks a program’s calls against a custom model, in any order and with any
 it('reads and checks a recorded history in one step', () => {
   const text =
     '{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n';
-  expect(checkRecording(text)).toMatchObject({ verdict: 'linearizable', operations: 1 });
+  expect(checkRecording(text)).toMatchObject({ verdict: 'passed', operations: 1 });
   expect(() => checkRecording('{"nonsense": ')).toThrow(HistoryFormatError);
 });
 

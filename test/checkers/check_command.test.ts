@@ -141,7 +141,7 @@ describe('detcd check FILE...', () => {
       files: { verdict: string; violations: { data: { contradiction: number[] } }[] }[];
       total: unknown;
     };
-    expect(json.files.map(({ verdict }) => verdict)).toEqual(['violation', 'linearizable']);
+    expect(json.files.map(({ verdict }) => verdict)).toEqual(['failed', 'passed']);
     expect(json.files[0]?.violations[0]?.data.contradiction.length).toBe(2);
     expect(json.total).toEqual({ linearizable: 1, violation: 1, unknown: 0, refused: 0 });
   });

@@ -4,25 +4,25 @@ import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts
 
 /** Regression tests: small histories that once got the wrong verdict. */
 it.each([
-  ['cas_that_failed_did_not_happen.edn', 'linearizable'],
-  ['set_lost_an_element.edn', 'violation'],
-  ['two_hold_one_lock.edn', 'violation'],
-  ['lease_granted_again_after_its_revoke.jsonl', 'linearizable'],
-  ['lease_ran_out_twice.jsonl', 'linearizable'],
-  ['watcher_received_no_change.jsonl', 'linearizable'],
-  ['a_page_hides_that_there_is_more.jsonl', 'violation'],
-  ['queue_skips_the_first.jsonl', 'violation'],
-  ['response_for_another_key.jsonl', 'violation'],
-  ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'violation'],
-  ['key_went_though_its_lease_was_renewed.jsonl', 'violation'],
-  ['key_outlived_its_lease.jsonl', 'violation'],
-  ['too_many_guesses_about_a_lease.jsonl', 'unknown'],
-  ['watcher_received_half_a_txn.jsonl', 'violation'],
-  ['a_txn_that_only_compares_may_be_old.jsonl', 'linearizable'],
+  ['cas_that_failed_did_not_happen.edn', 'passed'],
+  ['set_lost_an_element.edn', 'failed'],
+  ['two_hold_one_lock.edn', 'failed'],
+  ['lease_granted_again_after_its_revoke.jsonl', 'passed'],
+  ['lease_ran_out_twice.jsonl', 'passed'],
+  ['watcher_received_no_change.jsonl', 'passed'],
+  ['a_page_hides_that_there_is_more.jsonl', 'failed'],
+  ['queue_skips_the_first.jsonl', 'failed'],
+  ['response_for_another_key.jsonl', 'failed'],
+  ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'failed'],
+  ['key_went_though_its_lease_was_renewed.jsonl', 'failed'],
+  ['key_outlived_its_lease.jsonl', 'failed'],
+  ['too_many_guesses_about_a_lease.jsonl', 'inconclusive'],
+  ['watcher_received_half_a_txn.jsonl', 'failed'],
+  ['a_txn_that_only_compares_may_be_old.jsonl', 'passed'],
 ])('%s: %s', (file, wanted) => {
   const text = readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
   const { verdict, violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 100_000 });
-  expect([verdict, violations.length]).toEqual([wanted, wanted === 'violation' ? 1 : 0]);
+  expect([verdict, violations.length]).toEqual([wanted, wanted === 'failed' ? 1 : 0]);
 });
 
 it('a violation is reported in the notation of its history', () => {

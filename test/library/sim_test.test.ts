@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { corpusPath, runSimTest, type SimTestOptions } from '../../sim/api/sim_test.ts';
+import { corpusPath } from '../../sim/api/regressions.ts';
+import { runSimTest, type SimTestOptions } from '../../sim/api/sim_test.ts';
 import { simTest } from '../../sim/api/vitest.ts';
 import { callback, type Scenario, scenario } from '../../sim/api/library.ts';
 

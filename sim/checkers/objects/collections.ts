@@ -111,8 +111,9 @@ interface StackValue {
  */
 export const fastCheckStack: FastCheck = (operations, budget) => {
   const stack = toQueueOperations(operations, 'push', 'pop');
-  const stays = stack === null ? null : staysOf(stack);
-  if (stack === null || stays === null) return null;
+  if (stack === null) return null;
+  const stays = staysOf(stack);
+  if (stays === null) return found(false, stack.length);
   const meter = new Meter(budget);
   const verdict = isRightlyNested(stays, emptyPopsOf(stack), meter);
   // A pop without a response may have removed a value that appears to be still there.
@@ -123,7 +124,7 @@ export const fastCheckStack: FastCheck = (operations, budget) => {
   return found(verdict, stack.length);
 };
 
-/** Returns null if a value was popped twice or never pushed. The generic search explains those cases. */
+/** Returns null if a value was popped twice or never pushed, which no order explains. */
 function staysOf(stack: readonly QueueOperation[]): StackValue[] | null {
   const pops = new Map<string, QueueOperation>();
   for (const each of stack) {

@@ -309,13 +309,13 @@ describe('histories of recipes', () => {
     it(`of a ${head.recipe} are accepted if valid`, () => {
       const { verdict, violations, model } = check(head, good);
       expect(violations.map(({ message }) => message)).toEqual([]);
-      expect([verdict, model]).toEqual(['linearizable', head.recipe]);
+      expect([verdict, model]).toEqual(['passed', head.recipe]);
     });
 
     for (const [line, message] of violating) {
       it(`of a ${head.recipe} are rejected: ${message}`, () => {
         const { verdict, violations } = check(head, [...good, line]);
-        expect(verdict).toBe('violation');
+        expect(verdict).toBe('failed');
         expect(violations.map(({ message }) => message).join('\n')).toContain(message);
         const hasDetails = violations.some(({ details, data }) => details.length > 0 || data !== undefined);
         expect(hasDetails).toBe(true);

@@ -78,7 +78,7 @@ describe("reports of etcd's robustness suite", () => {
   };
 
   it('may show the effect of a write without a response, but not a value that was never written', () => {
-    expect(check(list(40, 2, [['key1', 'a', 2]]))).toBe('linearizable');
+    expect(check(list(40, 2, [['key1', 'a', 2]]))).toBe('passed');
     expect(
       check(
         list(40, 3, [
@@ -86,7 +86,7 @@ describe("reports of etcd's robustness suite", () => {
           ['key2', 'b', 3],
         ]),
       ),
-    ).toBe('linearizable');
+    ).toBe('passed');
     expect(
       check(
         list(40, 3, [
@@ -94,8 +94,8 @@ describe("reports of etcd's robustness suite", () => {
           ['key2', 'c', 3],
         ]),
       ),
-    ).toBe('violation');
-    expect(check(list(40, 2, []))).toBe('violation');
+    ).toBe('failed');
+    expect(check(list(40, 2, []))).toBe('failed');
   });
 
   it('include watches, which are checked against the linearization', () => {
@@ -121,8 +121,8 @@ describe("reports of etcd's robustness suite", () => {
           { Events: null, IsProgressNotify: true, Revision: 2, Time: 60 },
         ],
       });
-    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('a'))).toBe('linearizable');
-    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('z'))).toBe('violation');
+    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('a'))).toBe('passed');
+    expect(check(list(40, 2, [['key1', 'a', 2]]), watch('z'))).toBe('failed');
   });
 
   it('distinguish 64-bit lease ids, and long values by their hashes', () => {
@@ -148,15 +148,15 @@ describe("reports of etcd's robustness suite", () => {
         Output: { Compact: {}, ClientError: error, Revision: -1, Error: '' },
         Return: call + 1,
       });
-    expect(check(compact(30, 2, ''))).toBe('linearizable');
+    expect(check(compact(30, 2, ''))).toBe('passed');
     expect(
       check(
         `${compact(30, 2, '')}\n${compact(40, 2, 'etcdserver: mvcc: required revision has been compacted')}`,
       ),
-    ).toBe('linearizable');
-    expect(check(`${compact(30, 2, '')}\n${compact(40, 2, '')}`)).toBe('violation');
+    ).toBe('passed');
+    expect(check(`${compact(30, 2, '')}\n${compact(40, 2, '')}`)).toBe('failed');
     expect(check(compact(40, 2, 'etcdserver: mvcc: required revision is a future revision'))).toBe(
-      'violation',
+      'failed',
     );
   });
 });
@@ -183,8 +183,8 @@ describe('EDN', () => {
         '{:process 1, :type :invoke, :f :read, :value nil}',
         `{:process 1, :type :ok, :f :read, :value ${value}}`,
       ].join('\n');
-    expect(checkParsedHistory(parseRecorded(plain(3)), { stepsMax }).verdict).toBe('linearizable');
-    expect(checkParsedHistory(parseRecorded(plain(4)), { stepsMax }).verdict).toBe('violation');
+    expect(checkParsedHistory(parseRecorded(plain(3)), { stepsMax }).verdict).toBe('passed');
+    expect(checkParsedHistory(parseRecorded(plain(4)), { stepsMax }).verdict).toBe('failed');
     const tuples = registersOf(
       readJepsenMaps(
         [

@@ -42,9 +42,9 @@ describe('a Jepsen register log', () => {
     ['history.txt', (event: string) => event],
     ['history.txt with CRLF', (event: string) => `${event}\r`],
   ])('is read: %s', (_name, written) => {
-    expect(check(events('3').map(written))).toEqual(ofLog('linearizable'));
-    expect(check(events('4').map(written))).toEqual(ofLog('linearizable'));
-    expect(check(events('5').map(written))).toEqual(ofLog('violation'));
+    expect(check(events('3').map(written))).toEqual(ofLog('passed'));
+    expect(check(events('4').map(written))).toEqual(ofLog('passed'));
+    expect(check(events('5').map(written))).toEqual(ofLog('failed'));
   });
 
   it('is read with keys and reasons', () => {
@@ -59,8 +59,8 @@ describe('a Jepsen register log', () => {
       '2\t:invoke\t:cas\t[8 [4 5]]',
       '2\t:fail\t:cas\t[8 [4 5]]\t:refused',
     ];
-    expect(check(lines(3)).verdict).toBe('linearizable');
-    expect(check(lines(4)).verdict).toBe('violation');
+    expect(check(lines(3)).verdict).toBe('passed');
+    expect(check(lines(4)).verdict).toBe('failed');
   });
 
   it('is read with free-form reasons that span several lines', () => {
@@ -72,14 +72,14 @@ describe('a Jepsen register log', () => {
       '1\t:fail\t:read\tnil\t[:unavailable no leader}',
       last,
     ];
-    expect(check(lines('')).verdict).toBe('linearizable');
+    expect(check(lines('')).verdict).toBe('passed');
     expect(() => check(lines('1\t:invo'))).toThrow('line 6');
     expect(() => check(lines('1\t:invoke\t:write\t3 4'))).toThrow('line 6: expected the end of the line');
   });
 
   it("may be Maelstrom's broadcast", () => {
     const lines = ['0 :invoke :broadcast 1', '0 :ok :broadcast 1', '0 :invoke :read nil', '0 :ok :read []'];
-    expect(check(lines).verdict).toBe('violation');
+    expect(check(lines).verdict).toBe('failed');
   });
 
   it('is separated from other log messages', () => {
@@ -91,7 +91,7 @@ describe('a Jepsen register log', () => {
       '\tat java.lang.Thread.run',
     ];
     const log = events('5').map((event) => `INFO  jepsen.util - ${event}`);
-    expect(check([...others, ...log, ...others])).toEqual(ofLog('violation'));
+    expect(check([...others, ...log, ...others])).toEqual(ofLog('failed'));
     expect(() => check([...log, 'hello'])).toThrow('line 9: expected "INFO  jepsen.util');
     expect(() => check([...log, 'INFO  jepsen.util - 0 :invo'])).toThrow('line 9');
   });
@@ -117,7 +117,7 @@ describe('EDN files', () => {
     'may have errors as Clojure prints them: %j',
     (error) => {
       const event = '{:process 0, :f :write, :value 1, :type';
-      expect(check([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('linearizable');
+      expect(check([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('passed');
     },
   );
 
@@ -141,8 +141,8 @@ describe('EDN files', () => {
       '{:process 0, :type :invoke, :f :read}',
       `{:process 0, :type :ok, :f :read, :value ${read}}`,
     ];
-    expect(check(lines('12345678901234567890N')).verdict).toBe('linearizable');
-    expect(check(lines('12345678901234567891')).verdict).toBe('violation');
+    expect(check(lines('12345678901234567890N')).verdict).toBe('passed');
+    expect(check(lines('12345678901234567891')).verdict).toBe('failed');
   });
 
   it('must give each event a type', () => {
@@ -163,24 +163,24 @@ describe("Porcupine's logs", () => {
       event(0, 'info', 'put', ':timed-out'),
       event(1, 'invoke', 'get', 'nil'),
     ];
-    expect(check([...lines, event(1, 'ok', 'get', '"x"')]).verdict).toBe('linearizable');
-    expect(check([...lines, event(1, 'fail', 'get', ':refused')]).verdict).toBe('linearizable');
-    expect(check([...lines, event(1, 'ok', 'get', '"y"')]).verdict).toBe('violation');
+    expect(check([...lines, event(1, 'ok', 'get', '"x"')]).verdict).toBe('passed');
+    expect(check([...lines, event(1, 'fail', 'get', ':refused')]).verdict).toBe('passed');
+    expect(check([...lines, event(1, 'ok', 'get', '"y"')]).verdict).toBe('failed');
   });
 });
 
 it.each([
-  ['{:a 1 :b 2 :c 3}', '{:c 3 :b 2 :a 1}', 'linearizable'],
-  ['{:a 1 :b 2}', '{:a 2 :b 1}', 'violation'],
-  ['#{1 2}', '#{2 1}', 'linearizable'],
-  ['#{1 2 3}', '#{3 2 1}', 'linearizable'],
-  ['[1 2]', '[1 2]', 'linearizable'],
-  ['[1 2]', '[3 2]', 'violation'],
-  ['[1 2 3]', '[1 2 3]', 'linearizable'],
-  ['[1 2 3]', '[3 2 1]', 'violation'],
-  ['[[1] 2 3]', '[1 [2] 3]', 'violation'],
-  ['1', '"1"', 'violation'],
-  [':a', '":a"', 'violation'],
+  ['{:a 1 :b 2 :c 3}', '{:c 3 :b 2 :a 1}', 'passed'],
+  ['{:a 1 :b 2}', '{:a 2 :b 1}', 'failed'],
+  ['#{1 2}', '#{2 1}', 'passed'],
+  ['#{1 2 3}', '#{3 2 1}', 'passed'],
+  ['[1 2]', '[1 2]', 'passed'],
+  ['[1 2]', '[3 2]', 'failed'],
+  ['[1 2 3]', '[1 2 3]', 'passed'],
+  ['[1 2 3]', '[3 2 1]', 'failed'],
+  ['[[1] 2 3]', '[1 [2] 3]', 'failed'],
+  ['1', '"1"', 'failed'],
+  [':a', '":a"', 'failed'],
 ])('a register that was given %s and shows %s: %s', (written, read, verdict) => {
   const lines = [
     `:invoke :f :write :value ${written}`,
@@ -223,7 +223,7 @@ describe.each([
         ...['invoke', 'ok'].map((type) => keyed(type, 'get', other, '""')),
       ],
     ])
-      expect(verdictsOf(history), history(b).join('\n')).toEqual(['violation', 'linearizable']);
+      expect(verdictsOf(history), history(b).join('\n')).toEqual(['failed', 'passed']);
   });
 
   it('are two values', () => {
@@ -234,7 +234,7 @@ describe.each([
       (other: string) => inTurn(['enqueue', a], ['dequeue', 'nil', other]),
       (other: string) => inTurn(['add', a], ['read', 'nil', `#{${other}}`]),
     ])
-      expect(verdictsOf(history), history(b).join('\n')).toEqual(['linearizable', 'violation']);
+      expect(verdictsOf(history), history(b).join('\n')).toEqual(['passed', 'failed']);
   });
 });
 
@@ -243,11 +243,11 @@ it('1 and "1" are two keys in JSON, too', () => {
     ['"write", "value": [1, 5]', `"read", "value": [${key}, null]`].flatMap((rest) =>
       ['invoke', 'ok'].map((type) => `{"process": 0, "type": "${type}", "f": ${rest}}`),
     );
-  expect(['1', '"1"'].map((key) => check(lines(key)).verdict)).toEqual(['violation', 'linearizable']);
+  expect(['1', '"1"'].map((key) => check(lines(key)).verdict)).toEqual(['failed', 'passed']);
 });
 
 it('a set in a queue is the same in any order', () => {
-  expect(check(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('linearizable');
+  expect(check(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('passed');
 });
 
 describe('a response with a different value than its call', () => {
@@ -264,7 +264,7 @@ describe('a response with a different value than its call', () => {
     const verdicts = [right, wrong].map(
       (seen) => check(inTurn([f, request, response], [look, 'nil', seen])).verdict,
     );
-    expect(verdicts).toEqual(['linearizable', 'violation']);
+    expect(verdicts).toEqual(['passed', 'failed']);
   });
 
   it('must be about the same object', () => {
@@ -300,7 +300,7 @@ it('growing lists are parsed correctly', () => {
 it('the long fork check scales linearly with the number of reads', () => {
   const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
-  expect(check(lines).verdict).toBe('linearizable');
+  expect(check(lines).verdict).toBe('passed');
   // This took 30 s when each read copied all earlier reads.
   expect(process.cpuUsage(start).user).toBeLessThan(6e6);
 }, 60_000);

@@ -134,7 +134,7 @@ describe('a mangled history', () => {
         const text = mangled(texts[which] as string, drawFrom(seed));
         try {
           const { verdict } = checkParsedHistory(parseRecorded(text), { stepsMax: 10_000 });
-          expect(['linearizable', 'violation', 'unknown']).toContain(verdict);
+          expect(['passed', 'failed', 'inconclusive']).toContain(verdict);
         } catch (error) {
           if (!(error instanceof HistoryFormatError || error instanceof HistoryCheckError)) throw error;
           // Mangling may leave an empty history, which has no line to name.

@@ -115,7 +115,7 @@ function textOf(events: readonly string[]): string {
 }
 
 it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
-  expect(verdictOf(textOf(events))).toBe(isRight ? 'linearizable' : 'violation');
+  expect(verdictOf(textOf(events))).toBe(isRight ? 'passed' : 'failed');
 });
 
 const [linearizable, sequential, wfr] = [
@@ -174,16 +174,16 @@ const tables = '[[:r 0 nil] [:r 1 nil] [:r 2 nil]]';
 const zeros = '[[:read :x nil] [:read :y nil]]';
 
 it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" "0_1" "0_0"]]')]],
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
-  ['sequential', 'violation', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
+  ['sequential', 'failed', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
   // As CockroachDB's, TiDB's and Dgraph's tests write it.
-  ['sequential', 'linearizable', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
-  ['sequential', 'violation', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
+  ['sequential', 'passed', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
+  ['sequential', 'failed', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
   [
     'comments',
-    'violation',
+    'failed',
     [
       event('0', 'invoke', 'read', 'nil'),
       ...whole('write', 1, '425'),
@@ -193,7 +193,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   [
     'long-fork',
-    'violation',
+    'failed',
     [
       ...whole('read', 0, tables, '[[:r 0 1] [:r 1 1] [:r 2 nil]]'),
       ...whole('read', 0, tables, '[[:r 2 1] [:r 0 1] [:r 1 nil]]'),
@@ -201,19 +201,19 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   [
     'set',
-    'linearizable',
+    'passed',
     [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')],
   ],
   // Elements are [0 0] and [0 1], and 0 and 1 are read.
   [
     'set',
-    'violation',
+    'failed',
     [...whole('add', 0, '[0 0]'), ...whole('add', 0, '[0 1]'), ...whole('read', 0, '[0 nil]', '[0 1 2]')],
   ],
   // Knossos: registers.
   [
     'registers',
-    'violation',
+    'failed',
     [
       event('1', 'invoke', 'read', 'nil'),
       event('101', 'invoke', 'write', '3'),
@@ -223,7 +223,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   [
     'registers',
-    'violation',
+    'failed',
     [
       ...whole('write', 0, '0'),
       event('1', 'invoke', 'read', 'nil'),
@@ -233,11 +233,11 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
       ...whole('read', 3, 'nil', '4'),
     ],
   ],
-  ['registers', 'violation', whole('read', 0, '1')],
-  ['registers', 'linearizable', whole('read', 0, '0')],
+  ['registers', 'failed', whole('read', 0, '1')],
+  ['registers', 'passed', whole('read', 0, '0')],
   [
     'multi-register',
-    'linearizable',
+    'passed',
     [
       event('2', 'invoke', 'txn', zeros),
       event('4', 'invoke', 'txn', '[[:write :y 2]]'),
@@ -248,13 +248,13 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
       ...whole('txn', 3, zeros, '[[:read :x 0] [:read :y 2]]'),
     ],
   ],
-  ['bank', 'linearizable', whole('read', 0, 'nil', '{0 10, 1 10, 2 10}')],
+  ['bank', 'passed', whole('read', 0, 'nil', '{0 10, 1 10, 2 10}')],
   [
     'bank',
-    'violation',
+    'failed',
     [...whole('read', 0, 'nil', '{0 100, 7 0, 1 0}'), ...whole('read', 0, 'nil', '{0 101, 7 -1, 1 0}')],
   ],
-  ['counter-bounds', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
+  ['counter-bounds', 'passed', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
 ])('%s: %s, %j', (model, verdict, text) => {
   const found = checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
   expect([found.model, found.verdict]).toEqual([model, verdict]);

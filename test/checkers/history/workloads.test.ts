@@ -197,19 +197,19 @@ describe('a history of', () => {
       '1 invoke watch\n1 fail watch nil, :error [:nonmonotonic-watch "2 after 2"]',
     ],
   ])('%s is detected and checked: %j', (model, right, wrong) => {
-    expect(check(ednOf(right))).toEqual([model, 'linearizable']);
-    expect(check(ednOf([...right, ...wrong.split('\n')]))).toEqual([model, 'violation']);
+    expect(check(ednOf(right))).toEqual([model, 'passed']);
+    expect(check(ednOf([...right, ...wrong.split('\n')]))).toEqual([model, 'failed']);
   });
 
   it('a watch may have more events than a function can take arguments', () => {
     const log = `{:revision 2, :log [${'1 '.repeat(130_000)}]}`;
-    expect(check(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'linearizable']);
+    expect(check(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'passed']);
   });
 
   it('a counter is checked against bounds, as in Jepsen, and for linearizability on request', () => {
     const back = ednOf(['0 invoke add 1', '1 done read 1', '1 done read 0', '0 ok add 1']);
-    expect(check(back)).toEqual(['counter-bounds', 'linearizable']);
-    expect(check(back, 'counter')).toEqual(['counter', 'violation']);
+    expect(check(back)).toEqual(['counter-bounds', 'passed']);
+    expect(check(back, 'counter')).toEqual(['counter', 'failed']);
   });
 
   it('a bank blames the read that differs from the majority, even if it is the first', () => {
@@ -220,7 +220,7 @@ describe('a history of', () => {
 
   it('queues accept stricter queue models, but no unrelated ones', () => {
     const queue = ednOf(['0 done enqueue 1', '0 done enqueue 2', '0 invoke dequeue', '0 ok dequeue 2']);
-    expect(check(queue, 'fifo-queue')).toEqual(['fifo-queue', 'violation']);
+    expect(check(queue, 'fifo-queue')).toEqual(['fifo-queue', 'failed']);
     expect(() => check(queue, 'stack')).toThrow(
       "Jepsen's EDN can only be checked as unordered-queue or fifo-queue or",
     );
@@ -249,9 +249,9 @@ describe("Maelstrom's counters", () => {
       .join('\n');
 
   it('must be correct at the end, while earlier reads may be stale', () => {
-    expect(check(text(3))).toEqual(['eventual-counter', 'linearizable']);
-    expect(check(text(2))[1]).toBe('linearizable');
-    expect(check(text(1))[1]).toBe('violation');
+    expect(check(text(3))).toEqual(['eventual-counter', 'passed']);
+    expect(check(text(2))[1]).toBe('passed');
+    expect(check(text(1))[1]).toBe('failed');
   });
 
   it('are checked by the last read of each process if no read is marked final', () => {
@@ -261,8 +261,8 @@ describe("Maelstrom's counters", () => {
     ]).flat();
     const ending = (last: number): string =>
       ednOf([...lost, '0 done add 2', '0 done read 0', `0 done read ${last}`]);
-    expect(check(ending(8), 'eventual-counter')[1]).toBe('linearizable');
-    expect(check(ending(7), 'eventual-counter')[1]).toBe('violation');
+    expect(check(ending(8), 'eventual-counter')[1]).toBe('passed');
+    expect(check(ending(7), 'eventual-counter')[1]).toBe('failed');
   });
 });
 
@@ -302,7 +302,7 @@ it('a register may start as nil or 0, whichever explains the reads, in agreement
       events.sort((a, b) => a.ns - b.ns || a.order - b.order);
       // A write that is pending from the start and is never observed.
       const first = line('invoke', 99, ['write', 9], null);
-      return check([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'linearizable';
+      return check([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'passed';
     },
     runs(300, 30_000),
   );
@@ -326,12 +326,12 @@ describe('without a common clock', () => {
   };
 
   it('only the order within each process counts', () => {
-    expect(check(text([1, 'write', '5'], [2, 'read', 'nil'], [2, 'read', '5']))[1]).toBe('linearizable');
-    expect(check(text([1, 'write', '5'], [2, 'read', '5'], [2, 'read', 'nil']))[1]).toBe('violation');
+    expect(check(text([1, 'write', '5'], [2, 'read', 'nil'], [2, 'read', '5']))[1]).toBe('passed');
+    expect(check(text([1, 'write', '5'], [2, 'read', '5'], [2, 'read', 'nil']))[1]).toBe('failed');
     expect(check(text([1, 'acquire', 'nil'], [2, 'acquire', 'nil'], [1, 'release', 'nil']))[1]).toBe(
-      'linearizable',
+      'passed',
     );
-    expect(check(text([1, 'add', '1'], [2, 'read', '#{}']))[1]).toBe('unknown');
+    expect(check(text([1, 'add', '1'], [2, 'read', '#{}']))[1]).toBe('inconclusive');
   });
 
   it('all registers must fit one order', () => {
@@ -342,8 +342,8 @@ describe('without a common clock', () => {
       [2, 'write', '[y 1]'],
       [2, 'read', '[x nil]'],
     ] as const;
-    expect(check(text(...crossed))[1]).toBe('violation');
-    expect(check(text(...crossed.slice(0, 3), [2, 'read', '[x 1]']))[1]).toBe('linearizable');
+    expect(check(text(...crossed))[1]).toBe('failed');
+    expect(check(text(...crossed.slice(0, 3), [2, 'read', '[x 1]']))[1]).toBe('passed');
   });
 });
 
@@ -423,8 +423,8 @@ describe('all forms of the same history', () => {
     ['JSON lines', (read: number) => json(read).join('\n')],
     ['indented JSON', (read: number) => JSON.stringify(JSON.parse(`[${json(read).join()}]`), null, 2)],
   ])('are read: %s', (_name, written) => {
-    expect(check(written(1))).toEqual(['registers', 'linearizable']);
-    expect(check(written(2))).toEqual(['registers', 'violation']);
+    expect(check(written(1))).toEqual(['registers', 'passed']);
+    expect(check(written(2))).toEqual(['registers', 'failed']);
   });
 });
 
@@ -446,16 +446,16 @@ describe('examples of elle-cli', () => {
   it('get their published verdicts', () => {
     expect(check(`; P1 and P2\n${counted(100, 200)}`)).toEqual([
       'strong-session-serializable',
-      'linearizable',
+      'passed',
     ]);
-    expect(check(counted(200, 100))[1]).toBe('violation');
+    expect(check(counted(200, 100))[1]).toBe('failed');
     const register = [
       '[{"type":"invoke","f":"txn","value":[["w","x",2]],"process":0,"index":1}',
       '{"type":"ok","f":"txn","value":[["w","x",2]],"process":0,"index":2}',
       '{"type":"invoke","f":"txn","value":[["r","x",null]],"process":0,"index":3}',
       '{"type":"ok","f":"txn","value":[["r","x",3]],"process":0,"index":4}]',
     ];
-    expect(check(register.join(',\n'))).toEqual(['strict-serializable', 'linearizable']);
+    expect(check(register.join(',\n'))).toEqual(['strict-serializable', 'passed']);
   });
 });
 

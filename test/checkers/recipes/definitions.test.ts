@@ -106,7 +106,7 @@ describe('the checker agrees with the definition on small histories', () => {
         });
         const text = [{ type: 'recipe', recipe: 'queue', drained: false }, ...lines];
         const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
-        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
+        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'passed';
       },
       searched,
     );
@@ -127,8 +127,8 @@ describe('the checker agrees with the definition on small histories', () => {
         const byRules = checkPriorities(operations).length + taken.length;
         const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
         // A history that violates a rule must have no linearization.
-        if (byRules > 0) expect(verdict).toBe('violation');
-        return verdict === 'linearizable';
+        if (byRules > 0) expect(verdict).toBe('failed');
+        return verdict === 'passed';
       },
       searched,
     );
@@ -293,7 +293,7 @@ describe('the checker agrees with the definition on small histories', () => {
         });
         const first = [{ id: '0', learner: false }];
         return (
-          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'linearizable'
+          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'passed'
         );
       },
       searched,

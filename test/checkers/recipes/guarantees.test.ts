@@ -247,7 +247,7 @@ describe('the checker agrees with the definition on small histories', () => {
           returnSequence: 1,
           outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output },
         }));
-        return checkTextStore(operations, { stepsMax: 100_000 }).verdict === 'linearizable';
+        return checkTextStore(operations, { stepsMax: 100_000 }).verdict === 'passed';
       },
       histories,
     );
@@ -295,7 +295,7 @@ describe('the checker agrees with the definition on small histories', () => {
         });
         const text = [{ type: 'recipe', recipe: 'v2' }, ...lines].map((line) => JSON.stringify(line));
         return (
-          checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 100_000 }).verdict === 'linearizable'
+          checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 100_000 }).verdict === 'passed'
         );
       },
       histories,

@@ -183,9 +183,9 @@ describe('detcd check', () => {
         parseRecorded(forgotten()),
         model === undefined ? { stepsMax: 1 } : { stepsMax: 1, model },
       ).verdict;
-    expect(verdict()).toBe('violation');
-    expect(verdict('strong-snapshot-isolation')).toBe('violation');
-    expect(verdict('serializable')).toBe('linearizable');
+    expect(verdict()).toBe('failed');
+    expect(verdict('strong-snapshot-isolation')).toBe('failed');
+    expect(verdict('serializable')).toBe('passed');
   });
 
   it('parses lists correctly, including long ones', () => {

@@ -157,7 +157,7 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
         expect(
           violations.map((each) => [each.message, ...each.details.map((line) => line.message)].join('\n')),
         ).toEqual([]);
-        expect(verdict).toBe('linearizable');
+        expect(verdict).toBe('passed');
         const root = lines.find(({ type, key }) => type === 'watch' && key === '/') as Line;
         const events = root['events'] as Line[];
         expect(events.length).toBeGreaterThan(50);

@@ -1,6 +1,6 @@
 import { type SwarmResult } from '../../../sim/search/swarm.ts';
 import { verbatim } from '../../../sim/base/message.ts';
-import { createViolation, violationKey } from '../../../sim/trace/violation.ts';
+import { createViolation, failureSignature } from '../../../sim/trace/violation.ts';
 
 /** The result of a passing run. */
 export function result(scenario: string, seed: number, changed: Partial<SwarmResult> = {}): SwarmResult {
@@ -29,6 +29,6 @@ export function result(scenario: string, seed: number, changed: Partial<SwarmRes
 
 export function failing(scenario: string, seed: number, check: string, message: string): SwarmResult {
   const violation = createViolation(check, verbatim(message), 1, { details: [verbatim('because')] });
-  const failure = { ...violation, signature: violationKey(violation) };
+  const failure = { ...violation, signature: failureSignature(scenario, violation) };
   return result(scenario, seed, { passed: false, failures: [failure] });
 }

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { failureReasons, tally, unreachedGoals } from '../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
 import { msg } from '../../../sim/base/message.ts';
-import { createViolation, violationKey, type Violation } from '../../../sim/trace/violation.ts';
+import { createViolation, failureSignature, violationKey, type Violation } from '../../../sim/trace/violation.ts';
 
 describe('violationKey', () => {
   const lost = (index: number): Violation =>
@@ -24,6 +24,21 @@ describe('violationKey', () => {
     expect(new Set(changes.map((change) => violationKey({ ...lost(1), ...change }))).size).toBe(
       changes.length,
     );
+  });
+});
+
+describe('failureSignature', () => {
+  const staleRead = createViolation('history/linearizability', msg('test/stale', '{key}', { key: 'a' }), 1, { operations: [4] });
+
+  it('separates scenarios', () => {
+    expect(failureSignature('a', staleRead)).not.toBe(failureSignature('b', staleRead));
+  });
+
+  it('ignores how a history checker describes the violation, but not that it was undecided', () => {
+    const lostWrite = { ...staleRead, ...msg('test/lost', '{key}', { key: 'b' }), operations: [9] };
+    const undecided = createViolation(staleRead.id, msg('test/undecided', 'undecided'), 0);
+    expect(failureSignature('a', lostWrite)).toBe(failureSignature('a', staleRead));
+    expect(failureSignature('a', undecided)).not.toBe(failureSignature('a', staleRead));
   });
 });
 

@@ -93,7 +93,7 @@ export function checkPacked(
     initialRevision,
   );
   const violation =
-    finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision);
+    finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision, time);
   return {
     verdict,
     check: checkOf(plan, verdict, detail),
@@ -208,29 +208,36 @@ function fittingLeases(
 /** The step limit for each search made while explaining a violation. */
 const explainingStepsMax = 20_000;
 
+/**
+ * Minimizes a violation. The search looks ahead, so an impossible response can make it fail at an earlier
+ * revision, where it blames a bystander. If the contradiction holds without the culprit, the blame moves.
+ */
 function explainFinding(
   plan: PackedHistory,
   history: Observed,
   explainer: StoreExplainer,
   finding: Finding,
   initialRevision: number,
+  time: TimeText,
 ): StoreViolation {
-  const parts = new SubHistory(
-    plan,
-    (packed) => {
-      const partExplainer = new StoreExplainer(packed, initialRevision, virtualTime);
-      const { verdict } = decide(
-        packed,
-        history,
-        partExplainer,
-        { stepsMax: explainingStepsMax },
-        initialRevision,
-      );
-      return verdict === 'inapplicable' ? 'unknown' : verdict;
-    },
-    finding.culprit,
+  const decidePart = (part: PackedHistory): StoreVerdict =>
+    decide(part, history, new StoreExplainer(part, initialRevision, time), { stepsMax: explainingStepsMax }, initialRevision);
+  const parts = new SubHistory(plan, (part) => {
+    const { verdict } = decidePart(part);
+    return verdict === 'inapplicable' ? 'unknown' : verdict;
+  });
+  const contradiction = parts.find(finding.culprit, finding.others);
+  const reduced = parts.withoutCulprit(contradiction);
+  if (reduced === null) return explainer.violation(finding, contradiction);
+  const part = parts.holding(reduced.held);
+  const again = decidePart(part).finding;
+  const blamed = reduced.held.find((i) => plan.columns.id[i] === part.columns.id[again?.culprit ?? -1]);
+  const culprit = blamed ?? (reduced.held.at(-1) as number);
+  const general = explainer.unexplainedResponse(culprit);
+  return explainer.violation(
+    again === null || blamed === undefined ? general : { ...general, summary: again.summary, revision: again.revision },
+    { ...reduced, held: [...reduced.held.filter((i) => i !== culprit), culprit] },
   );
-  return explainer.violation(finding, parts.find(finding.others));
 }
 
 interface SearchOutcome {

@@ -119,6 +119,14 @@ export class StoreExplainer {
     return { summary, culprit, others, writers: [], revision, possible };
   }
 
+  /** Blames an operation whose response contradicts the others in a way that no other finding describes. */
+  unexplainedResponse(i: number): Finding {
+    const summary = msg('store/unexplained-response', '{operation}: no order of the operations explains this response', {
+      operation: this.formatter.name(this.operation(i)),
+    });
+    return this.finding(summary, i, [], null);
+  }
+
   /** Reports that more revisions were observed than the operations can have produced. */
   tooFew(missing: number): Finding {
     const { lastRevision, lastSeenBy } = this.plan;
@@ -318,7 +326,7 @@ function changes(input: EtcdRequest, key: ByteString): boolean {
   return [...input.txn.success, ...input.txn.failure].some((each) => changes(each, key));
 }
 
-interface Contradiction {
+export interface Contradiction {
   /**
    * Indexes of operations whose responses and times contradict each other regardless of the rest. The culprit
    * comes last.
@@ -326,6 +334,8 @@ interface Contradiction {
   readonly held: readonly number[];
   /** False if the budget ran out, so a smaller contradiction may exist. */
   readonly smallest: boolean;
+  /** False if no check showed that `held` is a contradiction. It then holds only the suspects. */
+  readonly isConfirmed: boolean;
 }
 
 /** Decides whether a subset of a history is linearizable. */
@@ -337,41 +347,58 @@ const operationsMax = 200_000;
 /**
  * Minimizes a violation by removing operations while it persists. A removed write keeps its effect at its
  * revision, so that the reads of it stay valid, but loses its response and its times. Operations without a
- * response are always kept.
+ * response are always kept. That includes the operations after the culprit: without them, the revisions that
+ * concurrent writes and watchers saw would be contradictions of their own.
  */
 export class SubHistory {
   private readonly plan: PackedHistory;
   private readonly check: SubHistoryChecker;
-  private readonly culprit: number;
+  private culprit = -1;
   private readonly scope: number[] = [];
   /** The remaining budget, in operations rechecked. */
   private left: number;
   private decided = true;
 
-  constructor(plan: PackedHistory, check: SubHistoryChecker, culprit: number) {
+  constructor(plan: PackedHistory, check: SubHistoryChecker) {
     this.plan = plan;
     this.check = check;
-    this.culprit = culprit;
     this.left = plan.count > operationsMax ? 0 : 400_000 + 2 * plan.count;
-    const last = culprit < 0 ? null : plan.at(culprit);
-    for (let i = 0; i < plan.count && this.left > 0; i++) {
-      const operation = plan.at(i);
-      // Skip expiries, which their grants recreate, and operations called after the culprit returned.
-      if (operation.id >= 0 && (last === null || !returnedBefore(last, operation))) this.scope.push(i);
-    }
+    // Skip expiries, which their grants recreate.
+    for (let i = 0; i < plan.count && this.left > 0; i++) if ((plan.columns.id[i] as number) >= 0) this.scope.push(i);
   }
 
-  /** Finds a minimal contradiction, trying the suspects first. */
-  find(suspects: readonly number[]): Contradiction {
-    const others = suspects.filter((i, at) => i !== this.culprit && suspects.indexOf(i) === at);
-    if (this.contradicts([])) return { held: this.withCulprit([]), smallest: this.decided };
-    if (this.contradicts(others)) return this.shrink(others);
-    const completed = this.scope.filter((i) => i !== this.culprit && this.plan.at(i).outcome.status === 'ok');
+  /** Finds a minimal contradiction that includes the culprit, trying the suspects first. */
+  find(culprit: number, suspects: readonly number[]): Contradiction {
+    this.culprit = culprit;
+    const others = suspects.filter((i, at) => i !== culprit && suspects.indexOf(i) === at);
+    if (this.contradicts([])) return this.shrink([]);
+    if (others.length > 0 && this.contradicts(others)) return this.shrink(others);
+    const completed = this.scope.filter((i) => i !== culprit && this.plan.at(i).outcome.status === 'ok');
     // Drop reads first, so that the explanation uses writes where possible.
     const isWrite = (i: number): boolean => hasEffect(this.plan.at(i));
     const all = [...completed.filter((i) => !isWrite(i)), ...completed.filter(isWrite)];
     if (this.contradicts(all)) return this.shrink(all);
-    return { held: this.withCulprit(others), smallest: false };
+    return { held: this.withCulprit(others), smallest: false, isConfirmed: false };
+  }
+
+  /** Returns the contradiction without its culprit, or null if it needs the culprit. */
+  withoutCulprit({ held, smallest, isConfirmed }: Contradiction): Contradiction | null {
+    const others = held.filter((i) => i !== this.culprit);
+    if (!isConfirmed || others.length === 0 || others.length === held.length) return null;
+    this.culprit = -1;
+    return this.contradicts(others) ? { held: others, smallest, isConfirmed } : null;
+  }
+
+  /** Returns the history in which only these operations keep their responses and times. */
+  holding(operations: readonly number[]): PackedHistory {
+    const held = new Set(operations);
+    const part = new PackedHistory(this.scope.length + 1, this.plan.renewalsHold);
+    for (const i of this.scope) {
+      const operation = this.plan.at(i);
+      if (held.has(i) || operation.outcome.status === 'unknown') part.add(operation);
+      else if (hasEffect(operation)) addRemoved(part, operation);
+    }
+    return part;
   }
 
   private shrink(from: readonly number[]): Contradiction {
@@ -380,7 +407,7 @@ export class SubHistory {
       (kept) => this.contradicts(kept),
       () => this.left > 0,
     );
-    return { held: this.withCulprit(held), smallest: this.decided && this.left > 0 };
+    return { held: this.withCulprit(held), smallest: this.decided && this.left > 0, isConfirmed: true };
   }
 
   private withCulprit(others: readonly number[]): number[] {
@@ -390,13 +417,7 @@ export class SubHistory {
 
   private contradicts(others: readonly number[]): boolean {
     if (this.left <= 0) return false;
-    const held = new Set(others).add(this.culprit);
-    const part = new PackedHistory(this.scope.length + 1, this.plan.renewalsHold);
-    for (const i of this.scope) {
-      const operation = this.plan.at(i);
-      if (held.has(i) || operation.outcome.status === 'unknown') part.add(operation);
-      else if (hasEffect(operation)) addRemoved(part, operation);
-    }
+    const part = this.holding([...others, this.culprit]);
     this.left -= part.count + 1;
     const verdict = this.check(part);
     this.decided &&= verdict !== 'unknown';

@@ -234,24 +234,31 @@ export class Reads {
       const sure = store.lastSure[id] as number;
       // The returned pair was certainly overwritten, so no open slot is to blame.
       const isOld = pair.mod_revision !== undefined && pair.mod_revision < sure;
-      return this.fail(id, isOld ? this.revision : sure, this.stateAt(name, id));
+      const state = this.stateAt(name, id);
+      // An operation is printed with its values, but not with their revisions.
+      const text =
+        keysOnly || pair.value === store.value[id]
+          ? msg('store/mod-revision', '{state}, not {reported}', { state, reported: pair.mod_revision ?? null })
+          : state;
+      return this.fail(id, isOld ? this.revision : sure, text);
     }
     if (pair.create_revision !== undefined && pair.create_revision !== store.create[id]) {
       // No change before both create revisions can resolve the mismatch.
       const from = Math.min(pair.create_revision, store.create[id] as number) - 1;
       const text = msg(
         'store/create-revision',
-        'at revision {revision} {key} was created at revision {createRevision}',
-        { revision: this.revision, key: toText(name), createRevision: store.create[id] ?? null },
+        'at revision {revision} {key} was created at revision {createRevision}, not {reported}',
+        { revision: this.revision, key: toText(name), createRevision: store.create[id] ?? null, reported: pair.create_revision },
       );
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
     if (pair.version !== undefined && pair.version !== store.version[id]) {
       const from = pair.create_revision === undefined ? 0 : pair.create_revision - 1;
-      const text = msg('store/version', 'at revision {revision} {key} has version {version}', {
+      const text = msg('store/version', 'at revision {revision} {key} has version {version}, not {reported}', {
         revision: this.revision,
         key: toText(name),
         version: store.version[id] ?? null,
+        reported: pair.version,
       });
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
