@@ -181,7 +181,9 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
   const contents = `${plural(operations, 'operation')}, ${form}, ${describeModel(result)}`;
   print(`${formatVerdict(verdict, file, style)}  ${style(contents, 'dim')}`);
   if (result.otherModels.length > 0)
-    print(wrapped(`To check another model, pass --model with one of: ${result.otherModels.join(', ')}.`, '  '));
+    print(
+      wrapped(`To check another model, pass --model with one of: ${result.otherModels.join(', ')}.`, '  '),
+    );
   // The verdict does not include the strongest isolation level that holds, so print that too.
   for (const { id, status, detail } of checks)
     if (id === 'history/isolation' && status === 'passed') print(wrapped(detail.message, '  '));

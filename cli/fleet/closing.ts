@@ -85,7 +85,10 @@ interface MeasuredAbsence {
 }
 
 /** Returns, by id, the evidence that these failures are gone. It omits those that no newer build has tried. */
-export async function absencesOf(sql: Sql, failures: readonly number[]): Promise<Map<number, MeasuredAbsence>> {
+export async function absencesOf(
+  sql: Sql,
+  failures: readonly number[],
+): Promise<Map<number, MeasuredAbsence>> {
   const evidence = await evidenceFor(sql, failures);
   const absences = new Map<number, MeasuredAbsence>();
   for (const id of failures) {

@@ -33,7 +33,11 @@ import {
   readJsonLines,
 } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
-import { type CheckOptions, linearizabilityGuarantee, type LinearizabilityReport } from '../checkers/linearizability/check.ts';
+import {
+  type CheckOptions,
+  linearizabilityGuarantee,
+  type LinearizabilityReport,
+} from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts';
 import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
@@ -249,7 +253,8 @@ export function checkParsedHistory(
   const verdict = isVacuous ? 'inconclusive' : verdictNames[result.verdict];
   const checks = isVacuous ? [nothingAnswered] : result.checks;
   const isLinearizable =
-    verdict === 'passed' && checks.some(({ id }) => id === linearizabilityGuarantee.id || id === storeGuarantee.id);
+    verdict === 'passed' &&
+    checks.some(({ id }) => id === linearizabilityGuarantee.id || id === storeGuarantee.id);
   const fitting = 'jepsen' in recorded && options.model === undefined ? modelsFor(recorded.jepsen) : [];
   const otherModels = fitting.filter((name) => name !== result.model);
   return { ...result, otherModels, verdict, isLinearizable, checks, violations };

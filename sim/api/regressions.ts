@@ -68,7 +68,8 @@ export function saveRegression(path: string, test: string, seed: string, info: R
   const known = corpus[test] ?? [];
   if (known.some((entry) => seedOf(entry) === seed)) return;
   const faults = info === undefined ? [] : faultsOf(info);
-  const entry = info === undefined || faults.length === 0 ? seed : { seed, machines: machinesOf(info), faults };
+  const entry =
+    info === undefined || faults.length === 0 ? seed : { seed, machines: machinesOf(info), faults };
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, `${formatJson({ ...corpus, [test]: [...known, entry] }, '')}\n`);
 }
@@ -117,14 +118,21 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
   const machines = machinesOf(drawn);
   if (stored.machines.some((name, at) => machines[at] !== name)) {
     const fields = { stored: stored.machines, machines };
-    const stale = msg('regression/other-machines', 'they were for {stored}, and the run has {machines}', fields);
+    const stale = msg(
+      'regression/other-machines',
+      'they were for {stored}, and the run has {machines}',
+      fields,
+    );
     return { request, stale };
   }
   if (missingFrom(drawn, stored).length === 0) return { request, stale: null };
   const replay = { ...request, faultSchedule: stored.faults };
   const replayed = tryRun(replay);
   if (replayed instanceof UsageError)
-    return { request, stale: msg('regression/invalid-fault', 'one is invalid: {reason}', { reason: replayed.message }) };
+    return {
+      request,
+      stale: msg('regression/invalid-fault', 'one is invalid: {reason}', { reason: replayed.message }),
+    };
   if (replayed instanceof Error || !replayed.verdict.passed) return { request: replay, stale: null };
   const missing = missingFrom(replayed, stored);
   const [first] = missing;
@@ -146,7 +154,12 @@ function tryRun(request: RunRequest): RunInfo | Error {
 }
 
 /** Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply. */
-export function withStoredFaults(request: RunRequest, path: string, test: string, corpus: Corpus): RunRequest {
+export function withStoredFaults(
+  request: RunRequest,
+  path: string,
+  test: string,
+  corpus: Corpus,
+): RunRequest {
   const stored = corpus[test]?.find((entry) => seedOf(entry) === request.seed);
   if (stored === undefined || typeof stored === 'string') return request;
   const plan = planRegression(request, stored);

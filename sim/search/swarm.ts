@@ -203,7 +203,10 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
     .filter(({ status }) => status === 'unknown' || status === 'violated')
     .slice(0, failuresMax)
     .map(({ id, status, detail = '' }) =>
-      failure(scenario, createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0)),
+      failure(
+        scenario,
+        createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0),
+      ),
     );
 }
 

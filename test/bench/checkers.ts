@@ -197,10 +197,7 @@ function benchReading(): Figure {
     lines.push(withHead.slice(withHead.indexOf('\n') + 1));
   });
   const text = lines.splice(0).join('');
-  const value = milliseconds(
-    () => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict,
-    'passed',
-  );
+  const value = milliseconds(() => checkParsedHistory(parseRecorded(text), { stepsMax }).verdict, 'passed');
   return {
     name: 'store: 1M operations as JSON lines, parsed and checked',
     unit: 'ms',

@@ -79,7 +79,9 @@ describe('detcd check FILE...', () => {
   it('prints a line per file and a total, and exits with the worst result', () => {
     const one = detcdHere('check', file('good.jsonl'));
     expect(one).toMatchObject({ code: 0, err: '' });
-    expect(one.out).toMatch(/^PASSED {2}.*good\.jsonl {2}200 operations, detcd JSON lines, store model\n$/);
+    expect(one.out).toMatch(
+      /^PASSED {2}.*good\.jsonl {2}200 operations, detcd JSON lines, store model: linearizable\n$/,
+    );
     const all = detcdHere('check', file('good.jsonl'), file('bad.jsonl'), file('jepsen.log'));
     expect(all.code).toBe(1);
     expect(all.out).toMatch(/FAILED .*bad\.jsonl/);
@@ -143,7 +145,7 @@ describe('detcd check FILE...', () => {
     };
     expect(json.files.map(({ verdict }) => verdict)).toEqual(['failed', 'passed']);
     expect(json.files[0]?.violations[0]?.data.contradiction.length).toBe(2);
-    expect(json.total).toEqual({ linearizable: 1, violation: 1, unknown: 0, refused: 0 });
+    expect(json.total).toEqual({ passed: 1, failed: 1, inconclusive: 0, refused: 0 });
   });
 
   it('stops an endless search at the memory or time limit', () => {

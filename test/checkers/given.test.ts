@@ -17,6 +17,7 @@ it.each([
   ['key_went_though_its_lease_was_renewed.jsonl', 'failed'],
   ['key_outlived_its_lease.jsonl', 'failed'],
   ['too_many_guesses_about_a_lease.jsonl', 'inconclusive'],
+  ['lost_puts_name_expired_leases.jsonl', 'passed'],
   ['watcher_received_half_a_txn.jsonl', 'failed'],
   ['a_txn_that_only_compares_may_be_old.jsonl', 'passed'],
 ])('%s: %s', (file, wanted) => {

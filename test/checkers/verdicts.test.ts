@@ -6,7 +6,9 @@ import { decimalSum } from '../../sim/checkers/objects/decimal.ts';
 
 const given = (file: string): string => readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
 
-function inTurn(...operations: readonly (readonly [verb: string, request: string, response?: string])[]): string {
+function inTurn(
+  ...operations: readonly (readonly [verb: string, request: string, response?: string])[]
+): string {
   return operations
     .flatMap(([verb, request, response = request]) => [
       `{:process 0, :type :invoke, :f :${verb}, :value ${request}}`,
@@ -22,7 +24,10 @@ it('a guessed model comes with the others that fit', () => {
     model: 'unordered-queue',
     otherModels: ['fifo-queue', 'total-queue'],
   });
-  expect(checkRecording(overtaken, { model: 'fifo-queue' })).toMatchObject({ verdict: 'failed', otherModels: [] });
+  expect(checkRecording(overtaken, { model: 'fifo-queue' })).toMatchObject({
+    verdict: 'failed',
+    otherModels: [],
+  });
   expect(checkRecording(inTurn(['write', '1']))).toMatchObject({ model: 'registers', otherModels: [] });
 });
 
@@ -30,7 +35,10 @@ it('only a passed linearizability check is called linearizable', () => {
   const set = inTurn(['add', '1'], ['read', 'nil', '#{1}']);
   expect(checkRecording(set)).toMatchObject({ verdict: 'passed', isLinearizable: false });
   expect(checkRecording(set, { model: 'linearizable-set' }).isLinearizable).toBe(true);
-  expect(checkRecording(inTurn(['txn', '[[:append 1 1]]']))).toMatchObject({ verdict: 'passed', isLinearizable: false });
+  expect(checkRecording(inTurn(['txn', '[[:append 1 1]]']))).toMatchObject({
+    verdict: 'passed',
+    isLinearizable: false,
+  });
   expect(checkRecording(given('two_hold_one_lock.edn')).isLinearizable).toBe(false);
   expect(checkRecording(given('lost_puts_name_expired_leases.jsonl')).isLinearizable).toBe(true);
 });
@@ -58,7 +66,9 @@ it('the read of an unwritten value is blamed, not the next write', () => {
 });
 
 it('a transaction that reads an unwritten value breaks every isolation level', () => {
-  const { violations } = checkRecording(given('txn_reads_an_unwritten_value.edn'), { model: 'read-uncommitted' });
+  const { violations } = checkRecording(given('txn_reads_an_unwritten_value.edn'), {
+    model: 'read-uncommitted',
+  });
   expect(violations).toMatchObject([{ data: { anomaly: 'garbage read', holds: [] } }]);
 });
 
@@ -78,12 +88,19 @@ it('negative balances pass only if they are allowed', () => {
   expect(checkRecording(text, { model }).verdict).toBe('passed');
   expect(checkRecording(text.replace('0 -5', '0 -6'), { model }).verdict).toBe('failed');
   const history = calls([
-    { client: 1, input: { f: 'transfer', value: { from: 'a', to: 'b', amount: 0.2 } }, output: true, start: 0, end: 1 },
+    {
+      client: 1,
+      input: { f: 'transfer', value: { from: 'a', to: 'b', amount: 0.2 } },
+      output: true,
+      start: 0,
+      end: 1,
+    },
     { client: 1, input: { f: 'read' }, output: { a: -0.1, b: 0.3 }, start: 2, end: 3 },
   ]);
   const accounts = new Map(Object.entries({ a: 0.1, b: 0.1 }));
   const verdicts = [false, true].map(
-    (negativeBalances) => checkAgainstModel(history, bankModel(accounts, { negativeBalances }), { stepsMax: 100 }).verdict,
+    (negativeBalances) =>
+      checkAgainstModel(history, bankModel(accounts, { negativeBalances }), { stepsMax: 100 }).verdict,
   );
   expect(verdicts).toEqual(['violation', 'linearizable']);
 });

@@ -17,16 +17,33 @@ it('a rare failure stays open until enough distinct seeds of its scenario and fl
       const [from = 0, length = 0] = args.slice(-2).map((flag) => Number(flag.split('=')[1]));
       const seeds = Array.from({ length }, (_, at) => from + at);
       const fails = (seed: number): boolean => failingSeeds.get(name)?.includes(seed) === true;
-      return Promise.resolve(seeds.map((seed) => (fails(seed) ? failing('a', seed, 'lost', 'lost') : result('a', seed))));
+      return Promise.resolve(
+        seeds.map((seed) => (fails(seed) ? failing('a', seed, 'lost', 'lost') : result('a', seed))),
+      );
     };
     return Promise.resolve({ swarm, shrink: () => Promise.resolve(null) } as unknown as UnpackedBuild);
   };
-  const settings = { machine: 'm', jobs: 1, untilDone: true, webhook: undefined, shrinkMs: 0, log: () => undefined };
+  const settings = {
+    machine: 'm',
+    jobs: 1,
+    untilDone: true,
+    webhook: undefined,
+    shrinkMs: 0,
+    log: () => undefined,
+  };
   const worker = new FleetWorker(db, { unpack }, { ...settings, signal: new AbortController().signal });
   const run = async (name: string, seeds: number, failed: number[], scenario = 'a', flags: string[] = []) => {
     failingSeeds.set(name, failed);
     const build = { name, package: 'p', sha256: name, tarball: Buffer.alloc(0) };
-    await submit(db, { build, scenarios: [scenario], flags, seeds, from: null, batchMs: 60_000, mutants: null });
+    await submit(db, {
+      build,
+      scenarios: [scenario],
+      flags,
+      seeds,
+      from: null,
+      batchMs: 60_000,
+      mutants: null,
+    });
     await worker.work();
     return failuresOf(db.sql);
   };

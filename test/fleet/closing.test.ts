@@ -4,7 +4,10 @@ import { seedsToClose } from '../../cli/fleet/closing.ts';
 it('a failure that is still there is closed with a probability of at most 1 % at its measured rate', () => {
   for (const total of [1, 8, 150, 10_000, 5_000_000_000])
     for (const failed of [1, 2, 7, 100, 9000].filter((each) => each <= total))
-      expect((1 - failed / total) ** seedsToClose(failed, total), `${failed} of ${total}`).toBeLessThanOrEqual(0.01);
+      expect(
+        (1 - failed / total) ** seedsToClose(failed, total),
+        `${failed} of ${total}`,
+      ).toBeLessThanOrEqual(0.01);
 });
 
 it('a rate from few failures needs more seeds than the same rate from many', () => {

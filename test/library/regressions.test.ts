@@ -8,7 +8,13 @@ import { corpusPath, planRegression, readCorpus, type Regression } from '../../s
 import { runSimTest } from '../../sim/api/sim_test.ts';
 
 /** With the bug, a restart of the second machine fails the check. */
-function service({ hasBug = true, victim = 2, killMs = 500, name = 'store', durationMs = 2000 } = {}): Scenario {
+function service({
+  hasBug = true,
+  victim = 2,
+  killMs = 500,
+  name = 'store',
+  durationMs = 2000,
+} = {}): Scenario {
   return {
     name: 'restarts',
     durationMs,
@@ -23,7 +29,8 @@ function service({ hasBug = true, victim = 2, killMs = 500, name = 'store', dura
 
 let folder = '';
 const testPath = (): string => join(folder, 'store.test.ts');
-const runTest = (given: Scenario, seeds: number): Promise<void> => runSimTest('restarts', { seeds }, given, testPath());
+const runTest = (given: Scenario, seeds: number): Promise<void> =>
+  runSimTest('restarts', { seeds }, given, testPath());
 
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'detcd-regressions-'))));
 afterEach(() => {

@@ -69,14 +69,17 @@ export function explain<State, Input, Output>(
   const untilCulprit = { ...partition, operations: prefix.operations };
   const whole = smallestSubHistory(untilCulprit, culprit, budget);
   const { scope, early, held, smallest } =
-    (whole.held.length > readableMax ? smallestInWindow(untilCulprit, culprit, budget.renewed()) : null) ?? whole;
+    (whole.held.length > readableMax ? smallestInWindow(untilCulprit, culprit, budget.renewed()) : null) ??
+    whole;
   const { model } = scope;
   const orderOf = (
     { checker }: Partition<State, Input, Output>,
     operations: readonly Operation<Input, Output>[],
   ): Operation<Input, Output>[] => {
     const rest = operations.filter(({ id }) => id !== culprit.id);
-    return checker(rest, { stepsMax: budget.perSearch }).order.map((at) => rest[at] as Operation<Input, Output>);
+    return checker(rest, { stepsMax: budget.perSearch }).order.map(
+      (at) => rest[at] as Operation<Input, Output>,
+    );
   };
   const isHeld = new Set(held.filter((operation) => operation !== culprit));
   const others = orderOf(

@@ -80,7 +80,9 @@ function withContradiction<State, Input, Output>(
   let left = Math.min(stepsMax, explainingStepsMax);
   const contradicts = (held: readonly Operation<Input, Output>[]): boolean => {
     const kept = new Set(held);
-    const relaxed = parts.map((operations) => holdingOnly({ operations, model: full }, (each) => kept.has(each)));
+    const relaxed = parts.map((operations) =>
+      holdingOnly({ operations, model: full }, (each) => kept.has(each)),
+    );
     const search = new Search(relaxed, model);
     const { verdict } = search.run({ stepsMax: Math.min(left, searchStepsMax) }, time);
     left -= search.steps + completed.length;

@@ -77,7 +77,8 @@ export function windowAfter<State, Input, Output>(
     operations.map((operation) => ({ ...operation, input: operation })),
     { stepsMax },
   );
-  if (verdict === 'unknown' || states.length === 0 || states.length > statesMax) return { window: null, steps };
+  if (verdict === 'unknown' || states.length === 0 || states.length > statesMax)
+    return { window: null, steps };
   const late = operations.filter((each) => !early.has(each) && timesBefore.get(each) !== orders);
   // A full model takes a set of states wherever it takes one.
   const started = { ...model, initial: (states.length === 1 ? states[0] : anyOf(states)) as State };

@@ -14,6 +14,9 @@ export function decimalSum(amounts: readonly number[]): number {
     return { digits: whole + fraction, exponent: Number(exponent) - fraction.length };
   });
   const lowest = terms.reduce((least, { exponent }) => Math.min(least, exponent), 0);
-  const sum = terms.reduce((all, { digits, exponent }) => all + BigInt(digits + '0'.repeat(exponent - lowest)), 0n);
+  const sum = terms.reduce(
+    (all, { digits, exponent }) => all + BigInt(digits + '0'.repeat(exponent - lowest)),
+    0n,
+  );
   return Number(`${sum}e${lowest}`);
 }

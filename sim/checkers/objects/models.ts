@@ -351,7 +351,10 @@ export interface BankRules {
  * Accounts: `transfer` of { from, to, amount }, which returns false on insufficient funds, and `read` of all
  * balances. Amounts are added as decimals.
  */
-export function bankModel(balances: ReadonlyMap<unknown, number>, { negativeBalances = false }: BankRules = {}): ObjectModel<ReadonlyMap<string, number>> {
+export function bankModel(
+  balances: ReadonlyMap<unknown, number>,
+  { negativeBalances = false }: BankRules = {},
+): ObjectModel<ReadonlyMap<string, number>> {
   return {
     ...object,
     initial: new Map([...balances].map(([account, balance]) => [dataText(account), balance])),

@@ -155,9 +155,7 @@ describe("reports of etcd's robustness suite", () => {
       ),
     ).toBe('passed');
     expect(check(`${compact(30, 2, '')}\n${compact(40, 2, '')}`)).toBe('failed');
-    expect(check(compact(40, 2, 'etcdserver: mvcc: required revision is a future revision'))).toBe(
-      'failed',
-    );
+    expect(check(compact(40, 2, 'etcdserver: mvcc: required revision is a future revision'))).toBe('failed');
   });
 });
 

@@ -199,11 +199,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
       ...whole('read', 0, tables, '[[:r 2 1] [:r 0 1] [:r 1 nil]]'),
     ],
   ],
-  [
-    'set',
-    'passed',
-    [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')],
-  ],
+  ['set', 'passed', [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')]],
   // Elements are [0 0] and [0 1], and 0 and 1 are read.
   [
     'set',

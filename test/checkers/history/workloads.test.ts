@@ -444,10 +444,7 @@ describe('examples of elle-cli', () => {
     ].join('\n');
 
   it('get their published verdicts', () => {
-    expect(check(`; P1 and P2\n${counted(100, 200)}`)).toEqual([
-      'strong-session-serializable',
-      'passed',
-    ]);
+    expect(check(`; P1 and P2\n${counted(100, 200)}`)).toEqual(['strong-session-serializable', 'passed']);
     expect(check(counted(200, 100))[1]).toBe('failed');
     const register = [
       '[{"type":"invoke","f":"txn","value":[["w","x",2]],"process":0,"index":1}',

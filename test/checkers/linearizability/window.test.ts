@@ -6,7 +6,13 @@ import { fullModel, isOpen, partsOf } from '../../../sim/checkers/linearizabilit
 import { windowAfter } from '../../../sim/checkers/linearizability/window.ts';
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { runs } from '../../runs.ts';
-import { legalHistory, sampleLock, type SampleObject, sampleObjects, withResponse } from '../objects/legal_histories.ts';
+import {
+  legalHistory,
+  sampleLock,
+  type SampleObject,
+  sampleObjects,
+  withResponse,
+} from '../objects/legal_histories.ts';
 import { drawFrom } from './histories.ts';
 
 const stepsMax = 5_000_000;
@@ -17,15 +23,26 @@ it.each(Object.entries({ ...sampleObjects, lock: sampleLock }))(
     let windows = 0;
     for (let seed = 1; seed <= runs(15, 500); seed++) {
       const draw = drawFrom(seed);
-      const history = legalHistory(object, { operations: 14, overlap: draw(6), unknownPer100: draw(3) * 10 }, draw);
+      const history = legalHistory(
+        object,
+        { operations: 14, overlap: draw(6), unknownPer100: draw(3) * 10 },
+        draw,
+      );
       const operations = partsOf(history, object.model).get('') ?? [];
-      const partition = { key: '', operations, model: fullModel(object.model), checker: searchByModel(object.model) };
+      const partition = {
+        key: '',
+        operations,
+        model: fullModel(object.model),
+        checker: searchByModel(object.model),
+      };
       const returned = operations.filter((each) => !isOpen(each)).sort(compareReturns);
       for (let cut = 1; cut < returned.length; cut++) {
         const { window } = windowAfter(partition, new Set(returned.slice(0, cut)), stepsMax);
         if (window === null) continue;
         windows++;
-        expect(window.checker(window.operations, { stepsMax }).verdict, `seed ${seed}, cut ${cut}`).toBe('linearizable');
+        expect(window.checker(window.operations, { stepsMax }).verdict, `seed ${seed}, cut ${cut}`).toBe(
+          'linearizable',
+        );
       }
     }
     expect(windows).toBeGreaterThan(50);
@@ -54,7 +71,9 @@ describe('a counterexample in a long history has a few operations', () => {
     const legal = legalHistory(sampleLock, { ...shape, operations: 60, overlap: 0 }, drawFrom(1));
     const explanation = explain(legal.toSpliced(57, 1), sampleLock);
     expect(explanation).toMatchObject({ culprit: 58, summarized: 54, contradiction: [55, 56, 58] });
-    expect(explanation?.details.find(({ messageId }) => messageId === 'history/summarized')?.fields).toMatchObject({
+    expect(
+      explanation?.details.find(({ messageId }) => messageId === 'history/summarized')?.fields,
+    ).toMatchObject({
       state: { messageId: 'state/lock-free' },
     });
   });

@@ -30,7 +30,8 @@ function collection(put: string, take: string, pick: (length: number, draw: Draw
   return (draw: Draw): ReturnType<SampleObject['create']> => {
     const held: number[] = [];
     return (serial) => {
-      if (draw(5) < 3) return [{ f: take }, held.length === 0 ? null : held.splice(pick(held.length, draw), 1)[0]];
+      if (draw(5) < 3)
+        return [{ f: take }, held.length === 0 ? null : held.splice(pick(held.length, draw), 1)[0]];
       held.push(serial);
       return [{ f: put, value: serial }, null];
     };
@@ -60,7 +61,8 @@ export const sampleObjects = {
     model: setModel,
     create: (draw) => {
       const held: number[] = [];
-      return (serial) => (draw(2) === 0 ? [{ f: 'read' }, [...held]] : [{ f: 'add', value: serial }, (held.push(serial), null)]);
+      return (serial) =>
+        draw(2) === 0 ? [{ f: 'read' }, [...held]] : [{ f: 'add', value: serial }, (held.push(serial), null)];
     },
   },
   queue: { model: queueModel, create: collection('enqueue', 'dequeue', () => 0) },
@@ -96,6 +98,10 @@ export function legalHistory({ create }: SampleObject, shape: LegalShape, draw: 
 }
 
 /** Returns the history with another response for one operation. */
-export function withResponse(history: readonly ObjectOperation[], id: number, output: unknown): ObjectOperation[] {
+export function withResponse(
+  history: readonly ObjectOperation[],
+  id: number,
+  output: unknown,
+): ObjectOperation[] {
   return history.map((each) => (each.id === id ? { ...each, outcome: { status: 'ok', output } } : each));
 }

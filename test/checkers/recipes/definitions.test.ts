@@ -292,9 +292,7 @@ describe('the checker agrees with the definition on small histories', () => {
           };
         });
         const first = [{ id: '0', learner: false }];
-        return (
-          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'passed'
-        );
+        return checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'passed';
       },
       searched,
       0,

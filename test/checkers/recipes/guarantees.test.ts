@@ -294,9 +294,7 @@ describe('the checker agrees with the definition on small histories', () => {
           };
         });
         const text = [{ type: 'recipe', recipe: 'v2' }, ...lines].map((line) => JSON.stringify(line));
-        return (
-          checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 100_000 }).verdict === 'passed'
-        );
+        return checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 100_000 }).verdict === 'passed';
       },
       histories,
     );

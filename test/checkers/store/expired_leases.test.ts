@@ -26,7 +26,9 @@ function leaseHistory(draw: Draw): EtcdOperation[] {
       { kind: 'put', key, value: `v${id}` },
     ];
     const input: EtcdRequest =
-      kind < 2 ? { kind: 'leaseGrant', lease, ttl: 2 } : (others[kind - 3] ?? { kind: 'put', key, value: `v${id}`, lease });
+      kind < 2
+        ? { kind: 'leaseGrant', lease, ttl: 2 }
+        : (others[kind - 3] ?? { kind: 'put', key, value: `v${id}`, lease });
     if (kind < 2) grantedMs.set(lease, atMs);
     const stretchNs = (): number => (1 + draw(1 + widthMs)) * nsPerMs;
     const call = { id, process: id, input, callNs: atMs * nsPerMs - stretchNs(), callSequence: 0 };
@@ -43,7 +45,10 @@ function leaseHistory(draw: Draw): EtcdOperation[] {
 
 it('decides legal histories in which lost puts name leases that have expired', () => {
   for (let seed = 1; seed <= runs(20, 200); seed++) {
-    const { verdict } = checkStore({ operations: leaseHistory(drawFrom(seed)), watches: [] }, { stepsMax: 200_000 });
+    const { verdict } = checkStore(
+      { operations: leaseHistory(drawFrom(seed)), watches: [] },
+      { stepsMax: 200_000 },
+    );
     expect(verdict, `seed ${seed}`).toBe('linearizable');
   }
 });

@@ -86,6 +86,45 @@ describe('explanations by revisions', () => {
     );
   });
 
+  it('blame a wrong version, not the write at which the search gave up', () => {
+    const kvs = [{ key: 'x', value: 'd', createRevision: 2, modRevision: 5, version: 2 }];
+    const { violation } = history()
+      .put(0, 10, 'x', 'a', 2)
+      .put(20, 30, 'x', 'b', null)
+      .put(40, 50, 'y', 'c', 4)
+      .put(60, 70, 'x', 'd', 5)
+      .add(80, 90, { kind: 'range', key: 'x' }, { kind: 'range', revision: 5, kvs })
+      .check();
+    expect(violation).toMatchObject({ culprit: 5, contradiction: [5] });
+  });
+
+  it('name the reported value of a wrong field', () => {
+    const pair = { key: 'x', value: 'a', createRevision: 2, modRevision: 2, version: 1 };
+    for (const field of ['createRevision', 'modRevision', 'version']) {
+      const { violation } = history()
+        .put(0, 10, 'x', 'a', 2)
+        .add(
+          20,
+          30,
+          { kind: 'range', key: 'x' },
+          { kind: 'range', revision: 2, kvs: [{ ...pair, [field]: 99 }] },
+        )
+        .check();
+      expect(violation?.fields, field).toMatchObject({ reason: { fields: { reported: 99 } } });
+    }
+  });
+
+  it('do not mistake the revisions after the culprit for a contradiction', () => {
+    const { violation } = history()
+      .put(0, 10, 'x', 'a', 2)
+      .put(5, 100, 'y', 'slow', 5)
+      .put(20, 30, 'x', 'b', 3)
+      .get(40, 50, 'x', 'a', 2, 2)
+      .put(60, 70, 'y', 'c', 4)
+      .check();
+    expect(violation?.contradiction).toEqual([3, 4]);
+  });
+
   it('are not needed where an unknown write explains it', () => {
     const seen = history()
       .put(0, 10, 'x', 'a', 3)

@@ -3,7 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { failureReasons, tally, unreachedGoals } from '../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
 import { msg } from '../../../sim/base/message.ts';
-import { createViolation, failureSignature, violationKey, type Violation } from '../../../sim/trace/violation.ts';
+import {
+  createViolation,
+  failureSignature,
+  violationKey,
+  type Violation,
+} from '../../../sim/trace/violation.ts';
 
 describe('violationKey', () => {
   const lost = (index: number): Violation =>
@@ -28,7 +33,9 @@ describe('violationKey', () => {
 });
 
 describe('failureSignature', () => {
-  const staleRead = createViolation('history/linearizability', msg('test/stale', '{key}', { key: 'a' }), 1, { operations: [4] });
+  const staleRead = createViolation('history/linearizability', msg('test/stale', '{key}', { key: 'a' }), 1, {
+    operations: [4],
+  });
 
   it('separates scenarios', () => {
     expect(failureSignature('a', staleRead)).not.toBe(failureSignature('b', staleRead));

@@ -221,7 +221,13 @@ function explainFinding(
   time: TimeText,
 ): StoreViolation {
   const decidePart = (part: PackedHistory): StoreVerdict =>
-    decide(part, history, new StoreExplainer(part, initialRevision, time), { stepsMax: explainingStepsMax }, initialRevision);
+    decide(
+      part,
+      history,
+      new StoreExplainer(part, initialRevision, time),
+      { stepsMax: explainingStepsMax },
+      initialRevision,
+    );
   const parts = new SubHistory(plan, (part) => {
     const { verdict } = decidePart(part);
     return verdict === 'inapplicable' ? 'unknown' : verdict;
@@ -235,7 +241,9 @@ function explainFinding(
   const culprit = blamed ?? (reduced.held.at(-1) as number);
   const general = explainer.unexplainedResponse(culprit);
   return explainer.violation(
-    again === null || blamed === undefined ? general : { ...general, summary: again.summary, revision: again.revision },
+    again === null || blamed === undefined
+      ? general
+      : { ...general, summary: again.summary, revision: again.revision },
     { ...reduced, held: [...reduced.held.filter((i) => i !== culprit), culprit] },
   );
 }

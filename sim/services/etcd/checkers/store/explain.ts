@@ -121,9 +121,13 @@ export class StoreExplainer {
 
   /** Blames an operation whose response contradicts the others in a way that no other finding describes. */
   unexplainedResponse(i: number): Finding {
-    const summary = msg('store/unexplained-response', '{operation}: no order of the operations explains this response', {
-      operation: this.formatter.name(this.operation(i)),
-    });
+    const summary = msg(
+      'store/unexplained-response',
+      '{operation}: no order of the operations explains this response',
+      {
+        operation: this.formatter.name(this.operation(i)),
+      },
+    );
     return this.finding(summary, i, [], null);
   }
 
@@ -364,7 +368,8 @@ export class SubHistory {
     this.check = check;
     this.left = plan.count > operationsMax ? 0 : 400_000 + 2 * plan.count;
     // Skip expiries, which their grants recreate.
-    for (let i = 0; i < plan.count && this.left > 0; i++) if ((plan.columns.id[i] as number) >= 0) this.scope.push(i);
+    for (let i = 0; i < plan.count && this.left > 0; i++)
+      if ((plan.columns.id[i] as number) >= 0) this.scope.push(i);
   }
 
   /** Finds a minimal contradiction that includes the culprit, trying the suspects first. */

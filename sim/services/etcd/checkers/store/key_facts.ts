@@ -284,7 +284,9 @@ class Segments {
     if (ordinal < 0) return;
     if (this.slots.openBetween((at[key] as number) + 1, slot)) {
       this.ends.add(key, at[key] as number, slot);
-      this.quotas.add(key, version - (this.version[key] as number) - (ordinal - (base[key] as number)), 0);
+      const missing = version - (this.version[key] as number) - (ordinal - (base[key] as number));
+      // An absurd version must not make the schedule plan millions of changes.
+      this.quotas.add(key, Math.min(missing, this.slots.open.length), 0);
     }
     at[key] = slot;
     this.version[key] = version;

@@ -238,7 +238,10 @@ export class Reads {
       // An operation is printed with its values, but not with their revisions.
       const text =
         keysOnly || pair.value === store.value[id]
-          ? msg('store/mod-revision', '{state}, not {reported}', { state, reported: pair.mod_revision ?? null })
+          ? msg('store/mod-revision', '{state}, not {reported}', {
+              state,
+              reported: pair.mod_revision ?? null,
+            })
           : state;
       return this.fail(id, isOld ? this.revision : sure, text);
     }
@@ -248,18 +251,27 @@ export class Reads {
       const text = msg(
         'store/create-revision',
         'at revision {revision} {key} was created at revision {createRevision}, not {reported}',
-        { revision: this.revision, key: toText(name), createRevision: store.create[id] ?? null, reported: pair.create_revision },
+        {
+          revision: this.revision,
+          key: toText(name),
+          createRevision: store.create[id] ?? null,
+          reported: pair.create_revision,
+        },
       );
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
     if (pair.version !== undefined && pair.version !== store.version[id]) {
       const from = pair.create_revision === undefined ? 0 : pair.create_revision - 1;
-      const text = msg('store/version', 'at revision {revision} {key} has version {version}, not {reported}', {
-        revision: this.revision,
-        key: toText(name),
-        version: store.version[id] ?? null,
-        reported: pair.version,
-      });
+      const text = msg(
+        'store/version',
+        'at revision {revision} {key} has version {version}, not {reported}',
+        {
+          revision: this.revision,
+          key: toText(name),
+          version: store.version[id] ?? null,
+          reported: pair.version,
+        },
+      );
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
     if (pair.lease !== undefined && this.leases.find(pair.lease) !== store.lease[id]) {

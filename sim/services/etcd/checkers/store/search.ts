@@ -437,7 +437,12 @@ export class StoreSearch {
     this.steps++;
     const { operation, slot: s, key, from, until, text } = wrong;
     if (s >= (this.clash?.slot ?? -1))
-      this.clash = { operation, slot: s, text, key: key < 0 ? null : (this.plan.table.keys[key] as ByteString) };
+      this.clash = {
+        operation,
+        slot: s,
+        text,
+        key: key < 0 ? null : (this.plan.table.keys[key] as ByteString),
+      };
     const blame = new Blame();
     const { open, initial } = this.slots;
     const last = Math.min(s, until - initial);
