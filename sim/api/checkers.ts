@@ -48,7 +48,6 @@ export {
   type SearchVerdict,
 } from '../checkers/linearizability/model.ts';
 export type { MessageField, StructuredMessage } from '../base/message.ts';
-export type { VerdictName } from '../trace/run_info.ts';
 export type { Property, Violation } from '../trace/violation.ts';
 export { virtualTime, type HistoryCheck, type TimeText } from '../checkers/linearizability/report.ts';
 export type { Explanation, ExcludedPosition } from '../checkers/linearizability/explanation.ts';

@@ -60,7 +60,6 @@ import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import { storeGuarantee } from '../services/etcd/checkers/store/check.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import type { VerdictName } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText, counted, summaryOf, withRemark } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
@@ -180,7 +179,7 @@ export interface HistoryCheckResult {
   /** If the model was guessed from the operations, the other models that fit them. Otherwise empty. */
   readonly otherModels: readonly string[];
   /** `inconclusive` is not a pass: the search ran out of budget, or the history has too little to check. */
-  readonly verdict: VerdictName;
+  readonly verdict: 'passed' | 'failed' | 'inconclusive';
   /** True if the history passed and the model demands linearizability. Many models check weaker properties. */
   readonly isLinearizable: boolean;
   /** The number of operations in the history. */

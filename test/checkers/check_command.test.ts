@@ -89,13 +89,28 @@ describe('detcd check FILE...', () => {
     expect(all.out).toMatch(/FAILED {2}3 files: 2 passed, 1 failed, 0 inconclusive\n$/);
   });
 
+  it('says that it guessed the model, and how to choose another', () => {
+    const events = ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :generate, :value 1}`);
+    writeFileSync(file('ids.edn'), events.join('\n'));
+    expect(detcdHere('check', file('ids.edn')).out).toMatch(
+      /unique-ids model \(guessed\)\n.*--model .*growing-ids\.\n$/,
+    );
+    expect(detcdHere('check', file('ids.edn'), '--model', 'unique-ids').out).toMatch(/unique-ids model\n$/);
+  });
+
   it('assumes the key order given by --keys', () => {
-    const events = ['[:w :x 1]', '[:r :x 2]', '[:r :x 1]'].flatMap((step) =>
+    const events = ['[:w :x 1]', '[:w :x 2]', '[:r :x 1]'].flatMap((step) =>
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),
     );
     writeFileSync(file('back.edn'), events.join('\n'));
     const checkWithKeys = (name: string, keys: string): unknown =>
-      detcdHere('check', file(name), '--keys', keys);
+      detcdHere(
+        'check',
+        file(name),
+        '--keys',
+        keys,
+        ...(name.endsWith('.edn') ? ['--model', 'serializable'] : []),
+      );
     expect(checkWithKeys('back.edn', 'wfr')).toMatchObject({ code: 0 });
     expect(checkWithKeys('back.edn', 'linearizable')).toMatchObject({
       code: 1,

@@ -16,7 +16,7 @@ it.each([
   ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'failed'],
   ['key_went_though_its_lease_was_renewed.jsonl', 'failed'],
   ['key_outlived_its_lease.jsonl', 'failed'],
-  ['too_many_guesses_about_a_lease.jsonl', 'inconclusive'],
+  ['too_many_guesses_about_a_lease.jsonl', 'failed'],
   ['lost_puts_name_expired_leases.jsonl', 'passed'],
   ['watcher_received_half_a_txn.jsonl', 'failed'],
   ['a_txn_that_only_compares_may_be_old.jsonl', 'passed'],

@@ -153,6 +153,7 @@ describe('checkers of objects', () => {
     'growing-ids': [call('generate', null, 2), sameId],
     'unique-ids': [sameId, sameId],
     bank: [read({ a: -1, b: 2 })],
+    'bank-negative-balances': [read({ a: -1, b: 2 }), read({ a: -1, b: 3 })],
     kafka: [call('send', [['send', 'k', [0, 1]]]), call('send', [['send', 'k', [0, 2]]])],
     watch: [watch(1), watch(2)],
     'long-fork': [readPair(1, null), readPair(null, 1)],

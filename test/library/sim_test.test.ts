@@ -158,7 +158,7 @@ describe('simTest', () => {
     mkdirSync(join(folder, 'testdata'));
     writeFileSync(corpusPath(testPath), '{"all is well": [7]}');
     expect(await failureOf({ seeds: 1 })).toMatch(
-      /store\.seeds\.json: expected .*all is well.* to be a string, found 7/,
+      /store\.seeds\.json: expected .*all is well.* to be a string of digits, .* found 7/,
     );
     writeFileSync(corpusPath(testPath), '{');
     expect(await failureOf({ seeds: 1 })).toMatch(/store\.seeds\.json: expected JSON/);

@@ -72,7 +72,7 @@ describe('a Jepsen register log', () => {
       '1\t:fail\t:read\tnil\t[:unavailable no leader}',
       last,
     ];
-    expect(check(lines('')).verdict).toBe('passed');
+    expect(check(lines('')).verdict).toBe('inconclusive');
     expect(() => check(lines('1\t:invo'))).toThrow('line 6');
     expect(() => check(lines('1\t:invoke\t:write\t3 4'))).toThrow('line 6: expected the end of the line');
   });
@@ -117,7 +117,7 @@ describe('EDN files', () => {
     'may have errors as Clojure prints them: %j',
     (error) => {
       const event = '{:process 0, :f :write, :value 1, :type';
-      expect(check([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('passed');
+      expect(check([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('inconclusive');
     },
   );
 

@@ -1,6 +1,7 @@
 /**
  * elle-cli's test histories, with the verdicts of Elle, Knossos and Jepsen's own checkers. Each line is a
- * whole operation unless it contains `invoke`.
+ * whole operation unless it contains `invoke`. detcd differs in one way: Elle ignores a read of a register value
+ * that nothing wrote, and detcd reports it as a garbage read.
  */
 import { expect, it } from 'vitest';
 import {
@@ -64,13 +65,13 @@ const lists: readonly Example[] = [
   ['its own append is missing', false, '0 ok [:append 1 1]', '1 ok [:append 1 2] [:r 1 [1]]'],
 ];
 const registers: readonly Example[] = [
-  ['a value that was never written', true, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
+  ['a value that was never written', false, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
   ['its own write', true, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:r :x 1]'],
   ['the last write', true, '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 2]'],
   ['nothing', true, '0 ok [:r :x nil]'],
   [
-    'writes that follow reads',
-    true,
+    'writes that follow reads, then a value that was never written',
+    false,
     '0 ok [:r :x nil] [:w :x 1]',
     '1 ok [:r :x 1] [:w :x 2]',
     '2 ok [:r :x 5]',
@@ -159,7 +160,8 @@ it.for<readonly [options: Partial<HistoryCheckOptions>, expected: string, ...eve
   ],
 ])('with an assumed key order, %j: %s %s %s', ([options, reported, ...events]) => {
   const { violations } = checkParsedHistory(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
-  expect(violations.slice(0, 1).map(({ message }) => message)).toEqual(
+  const knownToElle = violations.filter(({ fields }) => fields['anomaly'] !== 'garbage read');
+  expect(knownToElle.slice(0, 1).map(({ message }) => message)).toEqual(
     reported === '' ? [] : [expect.stringContaining(reported)],
   );
 });

@@ -302,7 +302,8 @@ it('a register may start as nil or 0, whichever explains the reads, in agreement
       events.sort((a, b) => a.ns - b.ns || a.order - b.order);
       // A write that is pending from the start and is never observed.
       const first = line('invoke', 99, ['write', 9], null);
-      return check([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'passed';
+      const [, verdict] = check([first, ...events.map(({ text }) => text)].join('\n'));
+      return verdict === (history.some(({ output }) => output !== undefined) ? 'passed' : 'inconclusive');
     },
     runs(300, 30_000),
   );
@@ -452,7 +453,8 @@ describe('examples of elle-cli', () => {
       '{"type":"invoke","f":"txn","value":[["r","x",null]],"process":0,"index":3}',
       '{"type":"ok","f":"txn","value":[["r","x",3]],"process":0,"index":4}]',
     ];
-    expect(check(register.join(',\n'))).toEqual(['strict-serializable', 'passed']);
+    // Elle accepts this read of a value that nothing wrote.
+    expect(check(register.join(',\n'))).toEqual(['strict-serializable', 'failed']);
   });
 });
 

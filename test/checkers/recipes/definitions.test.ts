@@ -127,8 +127,8 @@ describe('the checker agrees with the definition on small histories', () => {
         const byRules = checkPriorities(operations).length + taken.length;
         const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
         // A history that violates a rule must have no linearization.
-        if (byRules > 0) expect(verdict).toBe('failed');
-        return verdict === 'passed';
+        if (byRules > 0) expect(verdict).toBe('violation');
+        return verdict === 'linearizable';
       },
       searched,
     );
@@ -292,7 +292,9 @@ describe('the checker agrees with the definition on small histories', () => {
           };
         });
         const first = [{ id: '0', learner: false }];
-        return checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'passed';
+        return (
+          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'linearizable'
+        );
       },
       searched,
       0,

@@ -247,7 +247,7 @@ describe('the checker agrees with the definition on small histories', () => {
           returnSequence: 1,
           outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output },
         }));
-        return checkTextStore(operations, { stepsMax: 100_000 }).verdict === 'passed';
+        return checkTextStore(operations, { stepsMax: 100_000 }).verdict === 'linearizable';
       },
       histories,
     );

@@ -95,7 +95,11 @@ describe('anomalies get their standard names and an explanation', () => {
       'ok [[:r x [7]]]\nok [[:append x 1]]',
       'garbage read: T1 read 7 in x, which was never written',
     ],
-    ['a register that held something before', 'ok [[:r x 7]]\nok [[:w x 1]]', ''],
+    [
+      'a register that does not start empty',
+      'ok [[:r x 7]]\nok [[:w x 1]]',
+      'garbage read: T1 read 7 in x, which was never written',
+    ],
   ])('%s', (_name, written, text) => {
     expect(check(written).text).toBe(text);
   });
@@ -349,11 +353,11 @@ describe('an assumed key order', () => {
     ]);
   });
 
-  it('orders writes after values that no recorded transaction wrote', () => {
+  it('orders writes after the values that their transactions did not read', () => {
     const [one, other] = ['[:r x 1] [:w y 2]', '[:r y 1] [:w x 2]'];
     const both = ['invoke', 'ok'].flatMap((type) => [event(type, 1, one), event(type, 2, other)]);
-    const events = [...whole(0, '[:r x 1] [:r y 1]'), ...both];
-    expect(messagesOf(events, { model: 'serializable' })).toEqual([]);
+    const events = [...whole(0, '[:w x 1] [:w y 1]'), ...both];
+    expect(messagesOf(events, { model: 'serializable', keys: 'none' })).toEqual([]);
     expect(messagesOf(events, { model: 'read-committed', keys: 'linearizable' })).toEqual([]);
     expect(messagesOf(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
       expect.stringContaining('(G2-item,'),

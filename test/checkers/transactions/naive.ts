@@ -118,8 +118,7 @@ function misreadRank(transactions: readonly Transaction[], committed: readonly b
     );
     const found = seen.map((each) => writes.find((write) => write.value === each));
     const isOwn = isInternal(stepsOf(transactions[at] as Transaction), read) ? 2 : Infinity;
-    // A register may hold a value from before the history.
-    if (found.includes(undefined)) return isList ? 0 : isOwn;
+    if (found.includes(undefined)) return 0;
     if (new Set(seen).size < seen.length) return 0;
     if (found.some((write) => write?.writer === at && write.place > step)) return 1;
     if (found.some((write) => !committed[write?.writer ?? -1])) return 1;
