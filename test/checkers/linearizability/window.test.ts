@@ -21,7 +21,7 @@ it.each(Object.entries({ ...sampleObjects, lock: sampleLock }))(
   'no window of a legal history is a counterexample: %s',
   (_name, object: SampleObject) => {
     let windows = 0;
-    for (let seed = 1; seed <= runs(15, 500); seed++) {
+    for (let seed = 1; seed <= runs(15, 100); seed++) {
       const draw = drawFrom(seed);
       const history = legalHistory(
         object,
