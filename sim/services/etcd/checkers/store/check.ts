@@ -30,7 +30,13 @@ import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from '.
 import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
-import { type Restrictions, StoreSearch, type StoreSearchResult, unrestricted } from './search.ts';
+import {
+  type Guess,
+  type Restrictions,
+  StoreSearch,
+  type StoreSearchResult,
+  unrestricted,
+} from './search.ts';
 import { Slots } from './slots.ts';
 import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
@@ -151,7 +157,11 @@ function decide(
   const compactions = new Compactions(plan, slots);
   const search = (restrictions: Restrictions, stepsMax = budget.stepsMax) =>
     searchWith(plan, slots, compactions, history, { ...budget, stepsMax }, restrictions);
-  const { found, order } = search(unrestricted);
+  const leaseEnds = leaseEndsOf(plan, slots);
+  const informed = search({ ruledOut: [], leaseEnds });
+  // If the ends of leases exclude every order, an order that ignores them shows which response it contradicts.
+  const { found, order } =
+    informed.found?.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
   if (found === null)
     return undecided('unknown', msg('store/too-many-unknown', 'too many operations without a response'));
   const { steps } = found;
@@ -159,7 +169,13 @@ function decide(
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
-  const makers = fittingLeases(plan, slots, found.makers, search, budget);
+  const makers = fittingLeases(
+    plan,
+    slots,
+    found.makers,
+    (ruledOut, stepsMax) => search({ ruledOut, leaseEnds }, stepsMax),
+    budget,
+  );
   if (makers === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
   return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
@@ -169,40 +185,39 @@ function decide(
 const ruledOutMax = 500;
 
 /**
- * Finds an order that also fits the lease operations. The first search ignores lease errors, so it may let a
- * lease delete a key after a client found that lease gone. The second knows when leases had certainly ended. If
- * a conflict remains, one of the guesses behind it must be wrong, so this repeats the search without each guess
- * in turn. Returns the makers of a fitting order, or the first conflict if certainly none fits.
+ * Finds an order that also fits the lease operations. The search knows only when leases had certainly ended, so
+ * it may still use a lease at a time when a client found it gone. One of the guesses behind such a conflict must
+ * be wrong, so this repeats the search without each guess in turn. Returns the makers of a fitting order, or the
+ * first conflict if certainly none fits.
  */
 function fittingLeases(
   plan: PackedHistory,
   slots: Slots,
   first: Int32Array,
-  search: (restrictions: Restrictions, stepsMax: number) => SearchOutcome,
+  search: (ruledOut: readonly Guess[], stepsMax: number) => SearchOutcome,
   budget: Budget,
 ): Int32Array | LeaseClash | 'unknown' {
   const firstClash = checkLeases(plan, slots, first);
   if (firstClash === null || firstClash === 'unknown') return firstClash ?? first;
-  if (firstClash.guesses.length === 0) return firstClash;
-  const leaseEnds = leaseEndsOf(plan, slots);
   let left = budget.stepsMax;
-  /** Returns null if no order avoids these guesses. */
-  const fitting = (ruledOut: Restrictions['ruledOut']): Int32Array | 'unknown' | null => {
-    if (left <= 0 || ruledOut.length > ruledOutMax || budget.isOver?.() === true) return 'unknown';
-    const { found } = search({ ruledOut, leaseEnds }, left);
-    if (found === null || found.verdict === 'unknown') return 'unknown';
-    // Every search replays the whole history, however few guesses it makes.
-    left -= found.steps + plan.count;
-    if (found.verdict === 'violation') return null;
-    const clash = checkLeases(plan, slots, found.makers);
-    if (clash === null || clash === 'unknown') return clash ?? found.makers;
-    for (const guess of clash.guesses) {
-      const other = fitting([...ruledOut, guess]);
+  /** Returns null if no order avoids the clash. */
+  const avoiding = ({ guesses }: LeaseClash, ruledOut: readonly Guess[]): Int32Array | 'unknown' | null => {
+    for (const guess of guesses) {
+      if (left <= 0 || ruledOut.length >= ruledOutMax || budget.isOver?.() === true) return 'unknown';
+      const without = [...ruledOut, guess];
+      const { found } = search(without, left);
+      if (found === null || found.verdict === 'unknown') return 'unknown';
+      // Every search replays the whole history, however few guesses it makes.
+      left -= found.steps + plan.count;
+      if (found.verdict === 'violation') continue;
+      const clash = checkLeases(plan, slots, found.makers);
+      if (clash === null || clash === 'unknown') return clash ?? found.makers;
+      const other = avoiding(clash, without);
       if (other !== null) return other;
     }
     return null;
   };
-  return fitting([]) ?? firstClash;
+  return avoiding(firstClash, []) ?? firstClash;
 }
 
 /** The step limit for each search made while explaining a violation. */
