@@ -16,8 +16,7 @@ import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lo
 import { Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
-import type { Guess } from './search.ts';
-import type { Slots } from './slots.ts';
+import type { Guess, Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /**

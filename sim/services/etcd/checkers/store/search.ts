@@ -19,7 +19,7 @@ import type { PackedHistory, PastRead } from './packed_history.ts';
 import type { Clash } from './reads.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
-import type { Slots } from './slots.ts';
+import type { Guess, Slots } from './slots.ts';
 import type { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
@@ -31,12 +31,6 @@ interface StoreClash {
   readonly text: StructuredMessage | null;
   /** The key involved, or null if there is no single one. */
   readonly key: ByteString | null;
-}
-
-/** The guess that an open operation produced a slot. */
-export interface Guess {
-  readonly operation: number;
-  readonly slot: number;
 }
 
 /** What a search must respect in addition to the responses that carry a revision. */

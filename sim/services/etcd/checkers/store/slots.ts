@@ -19,6 +19,12 @@ export function calledLater(a: EtcdOperation, b: EtcdOperation): boolean {
   return a.callNs > b.callNs || (a.callNs === b.callNs && a.callSequence > b.callSequence);
 }
 
+/** The guess that an open operation produced a slot. */
+export interface Guess {
+  readonly operation: number;
+  readonly slot: number;
+}
+
 /** Two operations that contradict each other by their revisions alone. */
 export interface PairClash {
   readonly kind: 'same revision' | 'initial revision' | 'real time';
