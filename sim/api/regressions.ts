@@ -9,6 +9,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
+import { printError } from '../../core/serve/host/printing.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
@@ -164,7 +165,7 @@ export function withStoredFaults(
   if (stored === undefined || typeof stored === 'string') return request;
   const plan = planRegression(request, stored);
   if (plan.stale !== null)
-    process.stderr.write(
+    printError(
       `simTest('${test}'): the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
     );
   return plan.request;

@@ -43,7 +43,8 @@ function plant<Input, Output>(
 }
 
 function expectBlamed(violations: readonly Violation[], id: number, label: string): void {
-  const [{ operations = [], message = '', details = [] } = {}] = violations;
+  expect(violations, label).not.toEqual([]);
+  const { operations, message, details } = violations[0] as Violation;
   expect(operations[0], label).toBe(id);
   expect([message, ...details.map((line) => line.message)].join('\n'), label).toContain(String(garbage));
 }
@@ -130,7 +131,7 @@ describe('an impossible value is named in the explanation', () => {
           const pair = output.kvs.at(-1);
           return pair === undefined
             ? null
-            : { ...output, kvs: output.kvs.with(-1, { ...pair, value: String(garbage) }) };
+            : { ...output, kvs: output.kvs.with(output.kvs.length - 1, { ...pair, value: String(garbage) }) };
         },
         draw,
       );

@@ -65,7 +65,9 @@ it('works in a folder without a server, and the dashboard is read-only', async (
     code: 1,
     out: expect.stringContaining('10 of 10 seeds'),
   });
-  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain('SAME');
+  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain(
+    'identical to',
+  );
   expect(detcdIn(folder, 'fleet', 'close', '1').out).toBe('failure 1 is closed\n');
   const dashboard = started(folder, 'report', '--listen', '0', '--allow-host', 'a.example,b.example');
   const [url] = await vi.waitUntil(() => /http\S+/.exec(dashboard.output), 60_000);

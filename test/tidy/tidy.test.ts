@@ -185,7 +185,7 @@ const readsOwnFiles = new Set([
   'sim/api/opened_file.ts',
   'sim/api/run_files.ts',
   'sim/api/scenario_file.ts',
-  'sim/api/sim_test.ts',
+  'sim/api/regressions.ts',
   'sim/api/user_code.ts',
 ]);
 

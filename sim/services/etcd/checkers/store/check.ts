@@ -30,14 +30,8 @@ import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from '.
 import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
-import {
-  type Guess,
-  type Restrictions,
-  StoreSearch,
-  type StoreSearchResult,
-  unrestricted,
-} from './search.ts';
-import { Slots } from './slots.ts';
+import { type Restrictions, StoreSearch, type StoreSearchResult, unrestricted } from './search.ts';
+import { type Guess, Slots } from './slots.ts';
 import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, groupedCount, withRemark } from '../../../../checkers/history/messages.ts';
