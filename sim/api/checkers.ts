@@ -64,6 +64,7 @@ export {
   setModel,
   stackModel,
   type ObjectModel,
+  type BankRules,
   type CollectionState,
   type CounterRules,
   type LockRules,

@@ -79,7 +79,9 @@ describe('detcd check FILE...', () => {
   it('prints a line per file and a total, and exits with the worst result', () => {
     const one = detcdHere('check', file('good.jsonl'));
     expect(one).toMatchObject({ code: 0, err: '' });
-    expect(one.out).toMatch(/^PASSED {2}.*good\.jsonl {2}200 operations, detcd JSON lines, store model\n$/);
+    expect(one.out).toMatch(
+      /^PASSED {2}.*good\.jsonl {2}200 operations, detcd JSON lines, store model: linearizable\n$/,
+    );
     const all = detcdHere('check', file('good.jsonl'), file('bad.jsonl'), file('jepsen.log'));
     expect(all.code).toBe(1);
     expect(all.out).toMatch(/FAILED .*bad\.jsonl/);
@@ -87,13 +89,28 @@ describe('detcd check FILE...', () => {
     expect(all.out).toMatch(/FAILED {2}3 files: 2 passed, 1 failed, 0 inconclusive\n$/);
   });
 
+  it('says that it guessed the model, and how to choose another', () => {
+    const events = ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :generate, :value 1}`);
+    writeFileSync(file('ids.edn'), events.join('\n'));
+    expect(detcdHere('check', file('ids.edn')).out).toMatch(
+      /unique-ids model \(guessed\)\n.*--model .*growing-ids\.\n$/,
+    );
+    expect(detcdHere('check', file('ids.edn'), '--model', 'unique-ids').out).toMatch(/unique-ids model\n$/);
+  });
+
   it('assumes the key order given by --keys', () => {
-    const events = ['[:w :x 1]', '[:r :x 2]', '[:r :x 1]'].flatMap((step) =>
+    const events = ['[:w :x 1]', '[:w :x 2]', '[:r :x 1]'].flatMap((step) =>
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),
     );
     writeFileSync(file('back.edn'), events.join('\n'));
     const checkWithKeys = (name: string, keys: string): unknown =>
-      detcdHere('check', file(name), '--keys', keys);
+      detcdHere(
+        'check',
+        file(name),
+        '--keys',
+        keys,
+        ...(name.endsWith('.edn') ? ['--model', 'serializable'] : []),
+      );
     expect(checkWithKeys('back.edn', 'wfr')).toMatchObject({ code: 0 });
     expect(checkWithKeys('back.edn', 'linearizable')).toMatchObject({
       code: 1,
@@ -141,9 +158,9 @@ describe('detcd check FILE...', () => {
       files: { verdict: string; violations: { data: { contradiction: number[] } }[] }[];
       total: unknown;
     };
-    expect(json.files.map(({ verdict }) => verdict)).toEqual(['violation', 'linearizable']);
+    expect(json.files.map(({ verdict }) => verdict)).toEqual(['failed', 'passed']);
     expect(json.files[0]?.violations[0]?.data.contradiction.length).toBe(2);
-    expect(json.total).toEqual({ linearizable: 1, violation: 1, unknown: 0, refused: 0 });
+    expect(json.total).toEqual({ passed: 1, failed: 1, inconclusive: 0, refused: 0 });
   });
 
   it('stops an endless search at the memory or time limit', () => {

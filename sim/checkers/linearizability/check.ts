@@ -103,10 +103,12 @@ export function checkAgainstModel<State, Input, Output>(
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'> = () => ({}),
 ): LinearizabilityReport {
   const report = checkInRealTime(history, model, options, hintsFor);
+  if (options.isTimeless !== true) return report;
   // If the history has no order across processes (`isTimeless`), the recorded order is only one of many
   // possible interleavings. So a violation must be confirmed using only each process's own order.
-  if (options.isTimeless !== true || report.verdict === 'linearizable') return report;
-  return checkInProcessOrder(history, model, options);
+  // If the recorded order fits, that proves sequential consistency, and nothing about real time.
+  if (report.verdict !== 'linearizable') return checkInProcessOrder(history, model, options);
+  return { ...report, checks: report.checks.map((check) => ({ ...check, ...sequentialGuarantee })) };
 }
 
 function checkInRealTime<State, Input, Output>(

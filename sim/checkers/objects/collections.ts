@@ -112,8 +112,9 @@ interface StackValue {
  */
 export const fastCheckStack: FastCheck = (operations, budget) => {
   const stack = toQueueOperations(operations, 'push', 'pop');
-  const stays = stack === null ? null : staysOf(stack);
-  if (stack === null || stays === null) return null;
+  if (stack === null) return null;
+  const stays = staysOf(stack);
+  if (stays === null) return found(false, stack.length);
   const meter = new Meter(budget);
   const verdict = isRightlyNested(stays, emptyPopsOf(stack), meter);
   // A pop without a response may have removed a value that appears to be still there.
@@ -125,8 +126,8 @@ export const fastCheckStack: FastCheck = (operations, budget) => {
 };
 
 /**
- * Pairs each pushed value with its pop. Returns null if a value was popped twice or never pushed, because the
- * generic search explains those violations.
+ * Pairs each pushed value with its pop. Returns null if a value was popped twice or never pushed, which no
+ * order of the operations explains.
  */
 function staysOf(stack: readonly QueueOperation[]): StackValue[] | null {
   const pops = new Map<string, QueueOperation>();

@@ -1,6 +1,7 @@
 /**
  * elle-cli's test histories, with the verdicts of Elle, Knossos and Jepsen's own checkers. Each line is a
- * whole operation unless it contains `invoke`.
+ * whole operation unless it contains `invoke`. detcd differs in one way: Elle ignores a read of a register value
+ * that nothing wrote, and detcd reports it as a garbage read.
  */
 import { expect, it } from 'vitest';
 import {
@@ -64,13 +65,13 @@ const lists: readonly Example[] = [
   ['its own append is missing', false, '0 ok [:append 1 1]', '1 ok [:append 1 2] [:r 1 [1]]'],
 ];
 const registers: readonly Example[] = [
-  ['a value that was never written', true, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
+  ['a value that was never written', false, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
   ['its own write', true, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:r :x 1]'],
   ['the last write', true, '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 2]'],
   ['nothing', true, '0 ok [:r :x nil]'],
   [
-    'writes that follow reads',
-    true,
+    'writes that follow reads, then a value that was never written',
+    false,
     '0 ok [:r :x nil] [:w :x 1]',
     '1 ok [:r :x 1] [:w :x 2]',
     '2 ok [:r :x 5]',
@@ -115,7 +116,7 @@ function textOf(events: readonly string[]): string {
 }
 
 it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
-  expect(verdictOf(textOf(events))).toBe(isRight ? 'linearizable' : 'violation');
+  expect(verdictOf(textOf(events))).toBe(isRight ? 'passed' : 'failed');
 });
 
 const [linearizable, sequential, wfr] = [
@@ -159,7 +160,8 @@ it.for<readonly [options: Partial<HistoryCheckOptions>, expected: string, ...eve
   ],
 ])('with an assumed key order, %j: %s %s %s', ([options, reported, ...events]) => {
   const { violations } = checkParsedHistory(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
-  expect(violations.slice(0, 1).map(({ message }) => message)).toEqual(
+  const knownToElle = violations.filter(({ fields }) => fields['anomaly'] !== 'garbage read');
+  expect(knownToElle.slice(0, 1).map(({ message }) => message)).toEqual(
     reported === '' ? [] : [expect.stringContaining(reported)],
   );
 });
@@ -174,16 +176,16 @@ const tables = '[[:r 0 nil] [:r 1 nil] [:r 2 nil]]';
 const zeros = '[[:read :x nil] [:read :y nil]]';
 
 it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" "0_1" "0_0"]]')]],
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
-  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
-  ['sequential', 'violation', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'passed', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
+  ['sequential', 'failed', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
   // The history format of the Jepsen tests for CockroachDB, TiDB and Dgraph.
-  ['sequential', 'linearizable', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
-  ['sequential', 'violation', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
+  ['sequential', 'passed', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
+  ['sequential', 'failed', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
   [
     'comments',
-    'violation',
+    'failed',
     [
       event('0', 'invoke', 'read', 'nil'),
       ...whole('write', 1, '425'),
@@ -193,27 +195,23 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   [
     'long-fork',
-    'violation',
+    'failed',
     [
       ...whole('read', 0, tables, '[[:r 0 1] [:r 1 1] [:r 2 nil]]'),
       ...whole('read', 0, tables, '[[:r 2 1] [:r 0 1] [:r 1 nil]]'),
     ],
   ],
-  [
-    'set',
-    'linearizable',
-    [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')],
-  ],
+  ['set', 'passed', [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')]],
   // Elements are [0 0] and [0 1], and 0 and 1 are read.
   [
     'set',
-    'violation',
+    'failed',
     [...whole('add', 0, '[0 0]'), ...whole('add', 0, '[0 1]'), ...whole('read', 0, '[0 nil]', '[0 1 2]')],
   ],
   // Register histories from Knossos's tests.
   [
     'registers',
-    'violation',
+    'failed',
     [
       event('1', 'invoke', 'read', 'nil'),
       event('101', 'invoke', 'write', '3'),
@@ -223,7 +221,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
   ],
   [
     'registers',
-    'violation',
+    'failed',
     [
       ...whole('write', 0, '0'),
       event('1', 'invoke', 'read', 'nil'),
@@ -233,11 +231,11 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
       ...whole('read', 3, 'nil', '4'),
     ],
   ],
-  ['registers', 'violation', whole('read', 0, '1')],
-  ['registers', 'linearizable', whole('read', 0, '0')],
+  ['registers', 'failed', whole('read', 0, '1')],
+  ['registers', 'passed', whole('read', 0, '0')],
   [
     'multi-register',
-    'linearizable',
+    'passed',
     [
       event('2', 'invoke', 'txn', zeros),
       event('4', 'invoke', 'txn', '[[:write :y 2]]'),
@@ -248,13 +246,13 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
       ...whole('txn', 3, zeros, '[[:read :x 0] [:read :y 2]]'),
     ],
   ],
-  ['bank', 'linearizable', whole('read', 0, 'nil', '{0 10, 1 10, 2 10}')],
+  ['bank', 'passed', whole('read', 0, 'nil', '{0 10, 1 10, 2 10}')],
   [
     'bank',
-    'violation',
+    'failed',
     [...whole('read', 0, 'nil', '{0 100, 7 0, 1 0}'), ...whole('read', 0, 'nil', '{0 101, 7 -1, 1 0}')],
   ],
-  ['counter-bounds', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
+  ['counter-bounds', 'passed', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
 ])('%s: %s, %j', (model, verdict, text) => {
   const found = checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
   expect([found.model, found.verdict]).toEqual([model, verdict]);

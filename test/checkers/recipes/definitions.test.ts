@@ -107,7 +107,7 @@ describe('the checker agrees with the definition on small histories', () => {
         });
         const text = [{ type: 'recipe', recipe: 'queue', drained: false }, ...lines];
         const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
-        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
+        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'passed';
       },
       searched,
     );

@@ -27,10 +27,11 @@ import { type Changes, changesOf } from './changes.ts';
 import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
+import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
-import { type Guess, StoreSearch, type StoreSearchResult } from './search.ts';
-import { Slots } from './slots.ts';
+import { type Restrictions, StoreSearch, type StoreSearchResult, unrestricted } from './search.ts';
+import { type Guess, Slots } from './slots.ts';
 import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, groupedCount, withRemark } from '../../../../checkers/history/messages.ts';
@@ -98,7 +99,7 @@ export function checkPacked(
     initialRevision,
   );
   const violation =
-    finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision);
+    finding === null ? null : explainFinding(plan, history, explainer, finding, initialRevision, time);
   return {
     verdict,
     check: checkOf(plan, verdict, detail),
@@ -157,9 +158,13 @@ function decide(
   if (ahead !== undefined) return violation(explainer.readAhead(ahead.by));
   for (const i of plan.unnumbered) optionalGrant(plan, slots, i);
   const compactions = new Compactions(plan, slots);
-  const search = (ruledOut: readonly Guess[]) =>
-    searchWith(plan, slots, compactions, history, budget, ruledOut);
-  const { found, order } = search([]);
+  const search = (restrictions: Restrictions, stepsMax = budget.stepsMax) =>
+    searchWith(plan, slots, compactions, history, { ...budget, stepsMax }, restrictions);
+  const leaseEnds = leaseEndsOf(plan, slots);
+  const informed = search({ ruledOut: [], leaseEnds });
+  // If the ends of leases exclude every order, an order that ignores them shows which response it contradicts.
+  const { found, order } =
+    informed.found?.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
   if (found === null)
     return undecided('unknown', msg('store/too-many-unknown', 'too many operations without a response'));
   const { steps } = found;
@@ -167,26 +172,28 @@ function decide(
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
-  const makers = fittingLeases(plan, slots, found.makers, search);
-  if (makers === 'unknown')
-    return undecided(
-      'unknown',
-      msg('store/too-many-unknown', 'too many operations without a response'),
-      steps,
-    );
+  const makers = fittingLeases(
+    plan,
+    slots,
+    found.makers,
+    (ruledOut, stepsMax) => search({ ruledOut, leaseEnds }, stepsMax),
+    budget,
+  );
+  if (makers === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
   return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
 }
 
-const searchesMax = 16;
+/** Each repeated search rules out one more guess, and the searches nest. This keeps the stack shallow. */
+const ruledOutMax = 500;
 
 /**
  * Finds a linearization that is also consistent with the lease operations.
  *
- * `search` assigns writes without a response to revisions (each assignment is a `Guess`), but it ignores
- * lease errors. So it may let a lease's expiry delete a key after a client found that lease gone. One of the
- * guesses must then be wrong, so this function calls `search` again with each suspect guess ruled out in
- * turn.
+ * `search` assigns writes without a response to revisions (each assignment is a `Guess`), but it knows
+ * only when leases had certainly ended. So it may still use a lease at a time when a client found it gone.
+ * One of the guesses must then be wrong, so this function calls `search` again with each suspect guess ruled
+ * out in turn.
  *
  * Returns the operation that produced each revision, the first conflict if no linearization is consistent, or
  * `unknown` if it cannot decide.
@@ -195,51 +202,73 @@ function fittingLeases(
   plan: PackedHistory,
   slots: Slots,
   first: Int32Array,
-  search: (ruledOut: readonly Guess[]) => SearchOutcome,
+  search: (ruledOut: readonly Guess[], stepsMax: number) => SearchOutcome,
+  budget: Budget,
 ): Int32Array | LeaseClash | 'unknown' {
-  let searches = 0;
-  const fitting = (makers: Int32Array, ruledOut: readonly Guess[]): Int32Array | LeaseClash | 'unknown' => {
-    const clash = checkLeases(plan, slots, makers);
-    if (clash === null || clash === 'unknown') return clash ?? makers;
-    for (const guess of clash.guesses) {
+  const firstClash = checkLeases(plan, slots, first);
+  if (firstClash === null || firstClash === 'unknown') return firstClash ?? first;
+  let left = budget.stepsMax;
+  /** Returns null if no order avoids the clash. */
+  const avoiding = ({ guesses }: LeaseClash, ruledOut: readonly Guess[]): Int32Array | 'unknown' | null => {
+    for (const guess of guesses) {
+      if (left <= 0 || ruledOut.length >= ruledOutMax || budget.isOver?.() === true) return 'unknown';
       const without = [...ruledOut, guess];
-      const found = ++searches > searchesMax ? null : search(without).found;
+      const { found } = search(without, left);
       if (found === null || found.verdict === 'unknown') return 'unknown';
+      // Every search replays the whole history, however few guesses it makes.
+      left -= found.steps + plan.count;
       if (found.verdict === 'violation') continue;
-      const other = fitting(found.makers, without);
-      if (other === 'unknown' || other instanceof Int32Array) return other;
+      const clash = checkLeases(plan, slots, found.makers);
+      if (clash === null || clash === 'unknown') return clash ?? found.makers;
+      const other = avoiding(clash, without);
+      if (other !== null) return other;
     }
-    return clash;
+    return null;
   };
-  return fitting(first, []);
+  return avoiding(firstClash, []) ?? firstClash;
 }
 
 /** The step limit for each recheck of a part of the history while a violation is minimized. */
 const explainingStepsMax = 20_000;
 
+/**
+ * Minimizes a violation. The search looks ahead, so an impossible response can make it fail at an earlier
+ * revision, where it blames a bystander. If the contradiction holds without the culprit, the blame moves.
+ */
 function explainFinding(
   plan: PackedHistory,
   history: Observed,
   explainer: StoreExplainer,
   finding: Finding,
   initialRevision: number,
+  time: TimeText,
 ): StoreViolation {
-  const parts = new SubHistory(
-    plan,
-    (packed) => {
-      const partExplainer = new StoreExplainer(packed, initialRevision, virtualTime);
-      const { verdict } = decide(
-        packed,
-        history,
-        partExplainer,
-        { stepsMax: explainingStepsMax },
-        initialRevision,
-      );
-      return verdict === 'inapplicable' ? 'unknown' : verdict;
-    },
-    finding.culprit,
+  const decidePart = (part: PackedHistory): StoreVerdict =>
+    decide(
+      part,
+      history,
+      new StoreExplainer(part, initialRevision, time),
+      { stepsMax: explainingStepsMax },
+      initialRevision,
+    );
+  const parts = new SubHistory(plan, (part) => {
+    const { verdict } = decidePart(part);
+    return verdict === 'inapplicable' ? 'unknown' : verdict;
+  });
+  const contradiction = parts.find(finding.culprit, finding.others);
+  const reduced = parts.withoutCulprit(contradiction);
+  if (reduced === null) return explainer.violation(finding, contradiction);
+  const part = parts.holding(reduced.held);
+  const again = decidePart(part).finding;
+  const blamed = reduced.held.find((i) => plan.columns.id[i] === part.columns.id[again?.culprit ?? -1]);
+  const culprit = blamed ?? (reduced.held.at(-1) as number);
+  const general = explainer.unexplainedResponse(culprit);
+  return explainer.violation(
+    again === null || blamed === undefined
+      ? general
+      : { ...general, summary: again.summary, revision: again.revision },
+    { ...reduced, held: [...reduced.held.filter((i) => i !== culprit), culprit] },
   );
-  return explainer.violation(finding, parts.find(finding.others));
 }
 
 interface SearchOutcome {
@@ -262,7 +291,7 @@ function searchWith(
   compactions: Compactions,
   history: Observed,
   budget: Budget,
-  ruledOut: readonly Guess[],
+  restrictions: Restrictions,
 ): SearchOutcome {
   const [firstOpen] = slots.open;
   const search = (watched: WatchConstraints | null): SearchOutcome => {
@@ -270,7 +299,7 @@ function searchWith(
     const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
     if (firstOpen !== undefined && order === null) return { found: null, order };
     return {
-      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, ruledOut),
+      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, restrictions),
       order,
     };
   };

@@ -16,8 +16,7 @@ import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lo
 import { Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
-import type { Guess } from './search.ts';
-import type { Slots } from './slots.ts';
+import type { Guess, Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /**
@@ -193,7 +192,7 @@ function isWrong(operations: readonly LeaseOperation[]): boolean {
  * Translates an operation into its effect on a single lease. Returns null if the operation reveals nothing
  * about any one lease. `isMaker` is true if the replay assigned a revision to the operation.
  */
-function leaseEventOf(
+export function leaseEventOf(
   operation: EtcdOperation,
   isMaker: boolean,
   lives: PackedHistory['lives'],
