@@ -31,7 +31,7 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
    * For a fault that stays active: returns the parameter values that end it, one set for each place where it
    * is active. The recovery phase passes each set to `apply`.
    */
-  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];  /**
+  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[]; /**
    * Whether these values end the fault, like those that `heal` returns (default: never). The shrinker keeps
    * such entries if removing them would make a fault last longer than in the failing run.
    */
@@ -68,9 +68,10 @@ const definitionSchema = z.strictObject({
     ),
   apply: syncFunction,
   describe: syncFunction,
-  shrink: syncFunction.optional(),  heal: syncFunction.optional(),
+  shrink: syncFunction.optional(),
+  heal: syncFunction.optional(),
   isRepair: syncFunction.optional(),
-draw: syncFunction.optional(),
+  draw: syncFunction.optional(),
 });
 
 /**
@@ -110,9 +111,10 @@ export function defineFault<const Kind extends string, Of extends Fields, Contex
       return typeof description === 'string' ? verbatim(description) : description;
     },
     shrink: (action) => shrink?.(valuesOf(action)).map(actionOf) ?? [],
-    restores: (context: Context) => heal?.(context).map(actionOf) ?? [],    repairs: (action) => isRepair?.(valuesOf(action)) ?? false,
+    restores: (context: Context) => heal?.(context).map(actionOf) ?? [],
+    repairs: (action) => isRepair?.(valuesOf(action)) ?? false,
     ...(draw && {
-draw(context: Context, options) {
+      draw(context: Context, options) {
         const values = draw(context, options);
         return values === null ? null : actionOf(values);
       },

@@ -120,11 +120,12 @@ class PropertyReads {
         this.record(callText('file', args), text ?? '');
         return text;
       },
-    };    // The generated input, and numbers and flags such as `nowMs`, describe the run, not what the system did.
-return viewOf(
+    }; // The generated input, and numbers and flags such as `nowMs`, describe the run, not what the system did.
+    return viewOf(
       state,
       (key, value) =>
-        Reflect.get(replaced, key) ?? (typeof value === 'object' && key !== 'input' ? this.record(key, value) : value),
+        Reflect.get(replaced, key) ??
+        (typeof value === 'object' && key !== 'input' ? this.record(key, value) : value),
     );
   }
 

@@ -5,7 +5,7 @@
  *     1  a program could not be simulated, so nothing else is reliable
  *     2  a server failed before it listened, even if its clients gave up earlier
  *     3  a service never became ready, or the workload's setup failed
-*     4  all others, in the order of their checks
+ *     4  all others, in the order of their checks
  *
  * Within 3 and 4, a failed process goes before every violation that is not earlier than it.
  */
@@ -24,7 +24,9 @@ export const readiness: Property = {
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
   const failures = withId(noFailure);
-  const ordered = [...withId(readiness), ...withId(setupCompletes), ...violations].filter((each) => !failures.includes(each));
+  const ordered = [...withId(readiness), ...withId(setupCompletes), ...violations].filter(
+    (each) => !failures.includes(each),
+  );
   for (const failure of failures) {
     const at = ordered.findIndex(({ id, atNs }) => id !== noFailure.id && atNs >= failure.atNs);
     ordered.splice(at < 0 ? ordered.length : at, 0, failure);

@@ -182,11 +182,12 @@ export class Run {
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
     const program =
       typeof scenario.workload === 'object' ? scenario.workload.create({ world, injector }) : undefined;
-    this.program = program;    this.phases = new WorkloadPhases(world, this.clients, {
+    this.program = program;
+    this.phases = new WorkloadPhases(world, this.clients, {
       setup: this.scriptOf('setup'),
       finalReads: this.scriptOf('finalReads'),
     });
-injector.isSuspended = this.phases.hasSetup;
+    injector.isSuspended = this.phases.hasSetup;
     this.options = this.services.reduce<RunOptions>(
       (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
       {
@@ -298,7 +299,7 @@ injector.isSuspended = this.phases.hasSetup;
       if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
       instance.startFaults?.((stream) => this.injector.createNemesis(name, stream));
     }
-  }  /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
+  } /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
   private scriptOf(phase: 'setup' | 'finalReads'): ((client: unknown) => Script) | undefined {
     const { program, input } = this;
     const script = program === undefined ? this.request.scenario[phase] : () => programScript(program, phase);
@@ -467,11 +468,13 @@ injector.isSuspended = this.phases.hasSetup;
   private activity(): Activity {
     const { world, injector } = this;
     const { scenario } = this.request;
-    const { mustEarnPass = false, workload, operationKind } = scenario;    // A write that succeeded in the setup must not hide that every write of the workload failed.
+    const { mustEarnPass = false, workload, operationKind } = scenario; // A write that succeeded in the setup must not hide that every write of the workload failed.
     const outside = new Set(this.phases.operations);
     const history =
-      mustEarnPass && workload !== undefined ? this.clients.history().filter(({ id }) => !outside.has(id)) : [];
-return {
+      mustEarnPass && workload !== undefined
+        ? this.clients.history().filter(({ id }) => !outside.has(id))
+        : [];
+    return {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
       expectsFaults: mustEarnPass && injectsFaults(scenario),
       reads: this.reads.list(world),

@@ -87,7 +87,7 @@ export class ProgramClient {
 
   get number(): number {
     return this.link.client.number;
-  }  /** The value that the run drew from the scenario's `input`, if it has one. */
+  } /** The value that the run drew from the scenario's `input`, if it has one. */
   get input(): unknown {
     return Reflect.get(this.link.client, 'input');
   }

@@ -164,7 +164,7 @@ function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
  */
 function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultRegistry): boolean {
   const repairs: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
-const isFault: EntryFilter = (entry) => !repairs(entry);
+  const isFault: EntryFilter = (entry) => !repairs(entry);
   const faultPasses: Pass[] = [
     { name: 'faultSchedule', run: () => search.attempt({ ...search.current, faultSchedule: [] }) },
     { name: 'annotations', run: removeAnnotations },
@@ -185,7 +185,8 @@ const isFault: EntryFilter = (entry) => !repairs(entry);
     idle === current ||
     search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false
   )
-    return true;  return runPasses(search, [
+    return true;
+  return runPasses(search, [
     { name: 'input', run: () => shrinkInput(search, request, false) },
     { name: 'clients', run: removeClients },
     { name: 'operations', run: endClientsEarly },

@@ -136,7 +136,8 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
     // So is one whose input happens to be empty.
     expectsRequests:
-      given.input === undefined && (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
+      given.input === undefined &&
+      (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
     mustEarnPass: true,
     ...given,
     name: name ?? defaultName,

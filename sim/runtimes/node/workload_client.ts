@@ -92,7 +92,8 @@ class PhaseRun {
     const { process, send, phase } = this;
     const isOver = (): boolean => this.isOver;
     return {
-      number,      random,
+      number,
+      random,
       input: drawnInput,
       refused,
       get over() {

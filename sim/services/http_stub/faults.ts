@@ -95,7 +95,8 @@ export function defineStubFault(fault: StubFault, isDrawn: boolean): CustomFault
       ...requestCounts.filter((each) => each < values.requests).map((requests) => ({ ...values, requests })),
       ...delaysMs.filter((each) => each < (values.delayMs ?? 0)).map((delayMs) => ({ ...values, delayMs })),
     ],
-    heal: (armed) => (armed.isArmed(fault) ? [{ machine: armed.machine, requests: 0 }] : []),    isRepair: ({ requests }) => requests === 0,
+    heal: (armed) => (armed.isArmed(fault) ? [{ machine: armed.machine, requests: 0 }] : []),
+    isRepair: ({ requests }) => requests === 0,
     ...(isDrawn && {
       draw: (_: ArmedFaults, { machine, random }: DrawOptions) => ({
         machine,
