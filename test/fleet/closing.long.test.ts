@@ -28,7 +28,7 @@ it('a rare failure stays open until enough distinct seeds of its scenario and fl
     jobs: 1,
     untilDone: true,
     webhook: undefined,
-    shrinkMs: 0,
+    shrinkAttempts: 0,
     log: () => undefined,
   };
   const worker = new FleetWorker(db, { unpack }, { ...settings, signal: new AbortController().signal });
