@@ -23,7 +23,7 @@ const commandName = 'import';
 export function defineImport(command: CliCommand): void {
   command
     .explain(
-      "Starts simulated members from copies of data directories, runs a scenario on them and reports as\n\`detcd run\` does. A single directory runs as a one-member cluster, as with etcd's --force-new-cluster.\nSeveral directories must cover all members of one cluster. The directories are not modified.",
+      "Starts simulated members from copies of data directories, runs a scenario on them and reports as\n`detcd run` does. A single directory runs as a one-member cluster, as with etcd's --force-new-cluster.\nSeveral directories must cover all members of one cluster. The directories are not modified.",
     )
     .argument('<DIR...>')
     .option('--scenario <NAME>', 'the scenario to run; its clients use their own keys', 'calm-days')

@@ -18,7 +18,7 @@ const txn = (compare: readonly Compare[], success: readonly RequestOp[] = []): E
   kind: 'txn',
   txn: { compare, success, failure: [] },
 });
-const response = (succeeded: boolean, revision: number): EtcdResponse => ({
+const txnResponse = (succeeded: boolean, revision: number): EtcdResponse => ({
   kind: 'txn',
   txn: { header: header(revision), succeeded, responses: [] } satisfies TxnResponse,
 });
@@ -49,9 +49,9 @@ it.each([
   [
     'a value in a range without keys compares with nothing',
     txn([{ ...nothingThere, value: 'b' as ByteString }]),
-    response(false, 2),
+    txnResponse(false, 2),
   ],
-  ['an empty txn is served by one member, which may be stale', txn([]), response(true, 1)],
+  ['an empty txn is served by one member, which may be stale', txn([]), txnResponse(true, 1)],
   [
     'a revision below 0 is compacted from the beginning',
     { kind: 'compact', compact: { revision: -1 } },
@@ -69,7 +69,7 @@ it('a lease in a txn branch that was not taken does not count as alive', () => {
   const granted: EtcdResponse = { kind: 'lease_grant', lease_grant: { header: header(1), ID: 7n, TTL: 2 } };
   const operations = sequence(
     [{ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 2 } }, granted],
-    ...Array.from({ length: 20 }, () => [txn([never], [attach]), response(false, 1)] as const),
+    ...Array.from({ length: 20 }, () => [txn([never], [attach]), txnResponse(false, 1)] as const),
   );
   const options = { clockErrorNs: 0, graceNs: 1e9 };
   expect(checkLeases({ operations }, options).violations).toEqual([]);

@@ -177,7 +177,7 @@ function reportTerm(
   audit.onInventory(member, term, held, term % 2 === 0 ? held : ['lease 7']);
 }
 
-function report(checks: Invariants, each: Seen, syncs: number): void {
+function feed(checks: Invariants, each: Seen, syncs: number): void {
   const { member } = each;
   const { logs, local: upkeep, health: standing, elections: ballots } = checks;
   switch (each.kind) {
@@ -228,7 +228,7 @@ function report(checks: Invariants, each: Seen, syncs: number): void {
 
 function broken(seen: readonly Seen[]): Set<InvariantName> {
   const checks = new Invariants(3, (member) => `n${member}`);
-  seen.forEach((each, at) => report(checks, each, at + 1));
+  seen.forEach((each, at) => feed(checks, each, at + 1));
   return new Set(checks.violations.map(({ invariant }) => invariant));
 }
 

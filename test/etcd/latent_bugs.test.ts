@@ -570,13 +570,14 @@ describe('the invariants detect a latent bug', () => {
   });
 
   it('a leadership transfer that never starts', () => {
-    const { nemesis } = scenarioWith(function* (nemesis) {
+    const transfer = scenarioWith(function* (nemesis) {
       yield* nemesis.sleep(1000);
       nemesis.sendAdmin('moveLeader', nemesis.followers()[0] ?? 0, nemesis.leader());
     });
-    expect(found(5, { machines: { etcd: etcd({ members: 3 }) }, nemesis })).toBe('');
+    const fields = { machines: { etcd: etcd({ members: 3 }) }, nemesis: transfer.nemesis };
+    expect(found(5, fields)).toBe('');
     vi.spyOn(RawNode.prototype, 'transferLeader').mockImplementation(nothing as never);
-    expect(found(5, { machines: { etcd: etcd({ members: 3 }) }, nemesis })).toMatch(
+    expect(found(5, fields)).toMatch(
       /^liveness: n\d accepted a leadership transfer to n\d, but did not start it$/,
     );
   });

@@ -9,12 +9,32 @@ import { Application, Converter, ReflectionKind } from 'typedoc';
  */
 const implementationTypes = [
   // Generic helper types from which public types are computed.
-  ...['ActionIn', 'ActionOf', 'Branded', 'Comparison', 'FieldNames', 'Flat', 'ItemOf', 'NamedVia'],
-  ...['OperationsOf', 'OwnClientOf', 'StateOf', 'Tagged', 'ValueOf', 'WithOptionals'],
+  'ActionIn',
+  'ActionOf',
+  'Branded',
+  'Comparison',
+  'FieldNames',
+  'Flat',
+  'ItemOf',
+  'NamedVia',
+  'OperationsOf',
+  'OwnClientOf',
+  'StateOf',
+  'Tagged',
+  'ValueOf',
+  'WithOptionals',
   // The lookup tables that those helper types read.
-  ...['CallKind', 'calls', 'KnownFaults', 'RequestBodies', 'ResponseBodies'],
+  'CallKind',
+  'calls',
+  'KnownFaults',
+  'RequestBodies',
+  'ResponseBodies',
   // The values that scripts yield to the scheduler. Callers only pass them on with `yield*`.
-  ...['HostWait', 'KeeperId', 'Sleep', 'Until', 'WatchId'],
+  'HostWait',
+  'KeeperId',
+  'Sleep',
+  'Until',
+  'WatchId',
 ];
 
 /**

@@ -181,7 +181,7 @@ class Search<State, Input, Output> {
       atNs: stuck[0]?.operation.callNs ?? 0,
       ...msg(
         'history/no-sequential-order',
-        "no total order that respects each process\'s own order explains every response",
+        "no total order that respects each process's own order explains every response",
       ),
       details: [
         msg(

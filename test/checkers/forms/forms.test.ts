@@ -318,7 +318,7 @@ describe('histories of recipes', () => {
       it(`of a ${head.recipe} are rejected: ${message}`, () => {
         const { verdict, violations } = check(head, [...good, line]);
         expect(verdict).toBe('violation');
-        expect(violations.map(({ message }) => message).join('\n')).toContain(message);
+        expect(violations.map((each) => each.message).join('\n')).toContain(message);
         const hasDetails = violations.some(({ details, data }) => details.length > 0 || data !== undefined);
         expect(hasDetails).toBe(true);
       });

@@ -110,7 +110,12 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
 
   it('returns the same responses and counters for random operations', async () => {
     const codes = new Map<string, number>();
-    for (const sampled of fc.sample(operation, { numRuns: 700 })) {
+    const errors = '100 101 102 104 105 107 108';
+    const actions = 'compareAndDelete compareAndSwap create delete get set update';
+    const kinds = `${errors} ${actions}`.split(' ');
+    for (const [count, sampled] of fc.sample(operation, { numRuns: 7000 }).entries()) {
+      // Some responses are rare, so 700 operations do not produce all of them in every seed.
+      if (count >= 700 && kinds.every((kind) => codes.has(kind))) break;
       const input = withIndex(sampled, store);
       const { path, form } = urlOf(input);
       const theirs = await requestV2Api(etcd, input.method, path, form);
@@ -125,9 +130,7 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
     expect(withoutClock(text(store.statsJson()))).toBe(withoutClock(stats.body));
     // Check that the random requests produced every kind of response.
     const seen = [...codes.keys()].toSorted((a, b) => (a < b ? -1 : 1));
-    const errors = '100 101 102 104 105 107 108';
-    const actions = 'compareAndDelete compareAndSwap create delete get set update';
-    expect(seen.join(' ')).toBe(`${errors} ${actions}`);
+    expect(seen).toEqual(kinds);
   });
 
   it('finds the same events in the history', async () => {

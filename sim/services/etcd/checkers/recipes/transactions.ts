@@ -25,7 +25,7 @@ const stmForm: RecipeForm = {
   recipe: 'stm',
   id: 'recipe/stm',
   guarantee:
-    "No key changes between a transaction\'s read of it and the commit; transfers preserve the total, and no account is overdrawn.",
+    "No key changes between a transaction's read of it and the commit; transfers preserve the total, and no account is overdrawn.",
   head: ['sum'],
   read: (head, lines) => {
     const sum = maybeNs(head, 'sum');
