@@ -196,7 +196,9 @@ export class FleetWorker {
         ? await build.swarm([scenario, ...flags, `--from=${from}`, `--seeds=${count}`])
         : [await tryMutant(build, range, from)];
     if (results.length !== count)
-      throw new Error(`${scenario}: the build was given ${count} seeds to run, but returned ${results.length} results`);
+      throw new Error(
+        `${scenario}: the build was given ${count} seeds to run, but returned ${results.length} results`,
+      );
     const failed = results.filter(({ passed }) => !passed).length;
     this.settings.log(
       mutants === null

@@ -39,7 +39,8 @@ if (parentPort !== null) serve(workerData as ShrinkWorkerData);
 
 function serve({ base, scenario: name, file, port, resultCount }: ShrinkWorkerData): void {
   const scenario = file === null ? findScenario(name) : scenarioIn(file.path, file.module);
-  if (scenario === undefined) throw new Error(`internal error: the worker thread did not load the scenario ${name}`);
+  if (scenario === undefined)
+    throw new Error(`internal error: the worker thread did not load the scenario ${name}`);
   port.on('message', (task: ShrinkTask) => {
     const result = runTask(task, { ...base, scenario });
     // oxlint-disable-next-line unicorn/require-post-message-target-origin

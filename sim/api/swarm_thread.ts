@@ -14,7 +14,8 @@ const own = new Map(files.map(({ name, path, module }) => [name, scenarioIn(path
 
 function scenarioFor(name: string): CompleteScenario {
   const scenario = own.get(name) ?? findScenario(name);
-  if (scenario === undefined) throw new Error(`internal error: the worker thread did not load the scenario ${name}`);
+  if (scenario === undefined)
+    throw new Error(`internal error: the worker thread did not load the scenario ${name}`);
   return scenario;
 }
 

@@ -199,7 +199,9 @@ export class ProcessHost {
     const [target = 0, ...others] = typeof to === 'string' ? world.dns.resolve(to) : [to];
     const receiver = world.endpoints[target];
     if (!(receiver instanceof ProcessMachine) || others.length > 0)
-      throw new ProgramError(`send: expected the name or number of a single machine that can receive datagrams, got ${to}`);
+      throw new ProgramError(
+        `send: expected the name or number of a single machine that can receive datagrams, got ${to}`,
+      );
     const payload = copyData(message);
     sendMessage(world, machine, receiver, payload, description, (event) => {
       // A copy for each delivery, because the same datagram may arrive twice.

@@ -188,6 +188,8 @@ describe('raft entries', () => {
         'status defragment hash hash_kv move_leader authenticate',
     );
     const status = { kind: 'status', status: {} } as unknown as RaftRequest;
-    expect(() => encodeRaftRequest({ header: { ID: 1 }, request: status })).toThrow('a status request cannot be encoded');
+    expect(() => encodeRaftRequest({ header: { ID: 1 }, request: status })).toThrow(
+      'a status request cannot be encoded',
+    );
   });
 });

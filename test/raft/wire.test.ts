@@ -147,7 +147,9 @@ describe('the raftpb codec', () => {
 
   it('throws only ProtobufError on malformed input', () => {
     expect(() => decodeMessage(new Uint8Array([0x08, 0x63]))).toThrow(ProtobufError);
-    expect(() => decodeMessage(new Uint8Array([0x08, 0x0f]))).toThrow('a ReadIndex message to carry one entry');
+    expect(() => decodeMessage(new Uint8Array([0x08, 0x0f]))).toThrow(
+      'a ReadIndex message to carry one entry',
+    );
     expect(() => decodeEntry(new Uint8Array([0x08, 0x09]))).toThrow('unknown enum value');
     const bytes = encodeMessage(everyMessage[8] as Message);
     fc.assert(

@@ -150,7 +150,10 @@ it.each([
   ],
   [['fork', 'split-vote'], "required option '--at <T>' not specified"],
   [['fork', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
-  [['fork', 'split-vote', '--at', '99h'], 'expected a time after 0 and no later than the end of the fault phase at'],
+  [
+    ['fork', 'split-vote', '--at', '99h'],
+    'expected a time after 0 and no later than the end of the fault phase at',
+  ],
   [
     ['fork', 'split-vote', '--at', '1s', '--rest', 'all'],
     "'--rest <WHAT>' argument 'all' is invalid. Allowed choices are recorded, nothing, nemesis",

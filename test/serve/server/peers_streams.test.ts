@@ -139,7 +139,9 @@ describe('messages between members', () => {
   });
 
   it('end the stream if their declared length is too large', () => {
-    expect(() => arrived(new Uint8Array(8).fill(0x7f), 8, 'messages')).toThrow('a frame of at most 536870912 bytes');
+    expect(() => arrived(new Uint8Array(8).fill(0x7f), 8, 'messages')).toThrow(
+      'a frame of at most 536870912 bytes',
+    );
   });
 });
 
