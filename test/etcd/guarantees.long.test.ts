@@ -83,6 +83,9 @@ describe('a guarantee of etcd’s API', () => {
     if (seed === undefined) expect.fail(`'${check}' found nothing in ${example.withinSeeds} seeds`);
 
     const whole = runScenario({ scenario, seed }).info.verdict;
-    expect(whole.checks.filter(({ status }) => status !== 'passed')).toEqual([]);
+    expect(whole.checks.find(({ id }) => id === check)?.status).toBe('passed');
+    expect(whole.checks.filter(({ status }) => status !== 'passed' && status !== 'not exercised')).toEqual(
+      [],
+    );
   });
 });

@@ -65,7 +65,7 @@ it.each<[scenario: string, expected: RegExp, inject: () => void, seed?: string]>
     'auto-compaction',
     /was compacted after only \d+ ms/,
     () =>
-      replace(Compactor, 'look', function (this: { compact(revision: number): void }, revision: number) {
+      replace(Compactor, 'sample', function (this: { compact(revision: number): void }, revision: number) {
         this.compact(revision);
       }),
   ],
