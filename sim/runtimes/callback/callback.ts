@@ -114,7 +114,8 @@ const optionsSchema = z
  * @example
  * import { callback, scenario } from 'detcd';
  *
- * export default scenario({ *   machines: {
+ * export default scenario({
+ *   machines: {
  *     echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }),
  *   },
  * });
