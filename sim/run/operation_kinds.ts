@@ -144,10 +144,14 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
-    msg('operations/no-response', '{refusals} were refused, and {timeouts} got no response', {
-      refusals,
-      timeouts: operations.length - refusals,
-    })
+    msg(
+      'operations/no-response',
+      '{refusals} were refused, and {timeouts} timed out or failed without a response',
+      {
+        refusals,
+        timeouts: operations.length - refusals,
+      },
+    )
   );
 }
 

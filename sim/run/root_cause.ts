@@ -4,10 +4,11 @@
  *
  *     1  a program could not be simulated, so nothing else is reliable
  *     2  a server failed before it listened, even if its clients gave up earlier
- *     3  a service never became ready, or the workload's setup failed
- *     4  all others, in the order of their checks
+ *     3  the workload's setup failed, so the workload never started
+ *     4  a service never became ready
+ *     5  all others, in the order of their checks
  *
- * Within 3 and 4, a failed process goes before every violation that is not earlier than it.
+ * Within 4 and 5, a failed process goes before every violation that is not earlier than it.
  */
 import type { Property, Violation } from '../trace/violation.ts';
 import { fullySimulated, noFailure } from './process.ts';
@@ -24,13 +25,11 @@ export const readiness: Property = {
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
   const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
   const failures = withId(noFailure);
-  const ordered = [...withId(readiness), ...withId(setupCompletes), ...violations].filter(
-    (each) => !failures.includes(each),
-  );
+  const ordered = [...withId(readiness), ...violations].filter((each) => !failures.includes(each));
   for (const failure of failures) {
     const at = ordered.findIndex(({ id, atNs }) => id !== noFailure.id && atNs >= failure.atNs);
     ordered.splice(at < 0 ? ordered.length : at, 0, failure);
   }
   const causes = failures.filter((each) => world.rootCauses.has(each));
-  return [...new Set([...withId(fullySimulated), ...causes, ...ordered])];
+  return [...new Set([...withId(fullySimulated), ...causes, ...withId(setupCompletes), ...ordered])];
 }

@@ -8,8 +8,7 @@ import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { formatKnobs } from '../base/format_values.ts';
 import type { ShrinkCase } from './candidates.ts';
-import type { ShrinkResult } from './shrink.ts';
-import { violationKey } from '../trace/violation.ts';
+import { type Violation, violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 
 /** With more calls than this, the description shows only per-client counts. */
@@ -31,7 +30,15 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
 }
 
 /** States whether the faults are needed, from the shrunk run's control run. */
-export function describeControlRun({ after, violation, withoutFaults }: ShrinkResult): string {
+export function describeControlRun({
+  after,
+  violation,
+  withoutFaults,
+}: {
+  readonly after: ShrinkCase;
+  readonly violation: Violation;
+  readonly withoutFaults: readonly Violation[];
+}): string {
   if (after.faultSchedule.every(isAnnotation)) return 'It reproduces without any fault.';
   if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
   const other =

@@ -70,7 +70,7 @@ it('an operation is ok, refused, or unknown after an error or a timeout', () => 
     [true, 'given'],
   ]);
   // The HTTP requests inside the operations are not counted again.
-  expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
+  expect(result).toMatchObject({ violations: [], summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
 });
 
 it('overlapping operations are linearizable, and replay exactly', () => {
@@ -158,8 +158,33 @@ describe('a workload that tests nothing fails', () => {
     };`);
     const reason: unknown = expect.stringContaining('TypeError');
     expect(violations).toMatchObject([
-      { id: 'workload/progress', details: [{ messageId: 'workload/last-error', fields: { reason } }] },
+      {
+        id: 'workload/progress',
+        details: [
+          { messageId: 'workload/last-error', fields: { reason } },
+          { messageId: 'earned/kind-failed' },
+        ],
+      },
     ]);
+  });
+
+  it('if a kind of operation succeeds only in the setup', () => {
+    const { result } = runClients(`exports.setup = (client) => write(client, 1);
+      exports.default = async (client) => {
+        await client.operation({ f: 'write', value: 2 }, async () => client.refused);
+        await read(client);
+      };`);
+    expect(result.checks).toContainEqual(
+      expect.objectContaining({ id: 'workload/operations-succeed', status: 'unknown' }),
+    );
+  });
+
+  it('if its check reads only the generated input and empty logs', () => {
+    const check: Scenario['check'] = ({ input, logs }) => input !== null && logs('stored').length < 2;
+    const { result } = runClients('module.exports = read;', { input: fc.constant([1]), check } as Scenario);
+    expect(result.checks).toContainEqual(
+      expect.objectContaining({ id: 'scenario/check', status: 'unknown' }),
+    );
   });
 
   it('if it calls the wrong port', () => {
