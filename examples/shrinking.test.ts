@@ -1,6 +1,6 @@
 /**
- * Checks the shrinker on each example that `finds` a bug. The shrunk run must fail in a fresh process, and must
- * pass without its faults unless it has none.
+ * Checks the shrinker on each example that `finds` a bug. The shrunk run must fail in a fresh process, and if
+ * it has faults, it must pass without them.
  */
 import { spawnSync } from 'node:child_process';
 import {

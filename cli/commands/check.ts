@@ -171,7 +171,7 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
   return refused.length > 0 ? exitCodes.usage : exitCodes[verdict];
 }
 
-/** `store model: linearizable`, `set model (guessed)` */
+/** Names the model for the verdict line, such as `store model: linearizable` or `set model (guessed)`. */
 function describeModel({ model, otherModels, isLinearizable }: HistoryCheckResult): string {
   return `${model} model${otherModels.length > 0 ? ' (guessed)' : ''}${isLinearizable ? ': linearizable' : ''}`;
 }

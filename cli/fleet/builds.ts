@@ -208,7 +208,8 @@ export class UnpackedBuild {
           process.execPath,
           [bin, ...args, '--jobs=1', '--json', '--out', out],
           { cwd, env, signal },
-          // Failed and inconclusive. A few seeds of a scenario may be inconclusive by themselves.
+          // Accept the exit codes for failed (1) and inconclusive (3). A batch has only some of a scenario's
+          // seeds, so it may be inconclusive by itself.
           [1, 3],
         ),
       );

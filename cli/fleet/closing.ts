@@ -1,7 +1,7 @@
 /**
- * Decides when a failure is fixed. Any edit can shift a run's timing, so the seed that failed says little about
- * a newer build. A failure is closed only when newer builds have passed so many seeds that, at its measured
- * rate, it would have recurred with a probability of 99 %.
+ * Decides when a failure is fixed. Any edit can shift a run's timing, so the seed that failed says little
+ * about a newer build. A failure is closed only when newer builds have passed so many seeds that, at its
+ * measured rate, it would have recurred with a probability of 99 %.
  *
  * Only seeds of the same scenario, flags and package count, and a seed that several builds ran counts once.
  */
@@ -14,10 +14,10 @@ const risk = 0.01;
 /**
  * Returns how many passing seeds close a failure that `failed` of `total` seeds had.
  *
- * The rate is itself an estimate, and a poor one after few failures. So this averages over all rates that fit
- * the measurement (a uniform prior). The probability that n more seeds all pass is then the product of
- * (total + 1 - i) / (total + 1 + n - i) for i from 0 to `failed`. For 2 of 150 that takes 547 seeds, where the
- * plain rate would give 344.
+ * The failure rate is itself an estimate, and a poor one after few failures. So this averages over all rates
+ * that fit the measurement (a uniform prior). The probability that n more seeds all pass is then the product
+ * of (total + 1 - i) / (total + 1 + n - i) for i from 0 to `failed`. For 2 of 150 that takes 547 seeds, where
+ * the plain rate would give 344.
  */
 export function seedsToClose(failed: number, total: number): number {
   const isEnough = (seeds: number): boolean => {
@@ -48,7 +48,10 @@ interface RangeEvidence {
   readonly seen: number;
 }
 
-/** Returns the ranges from each failure's first build on, ordered by their first seed. */
+/**
+ * Returns the seed ranges that can show each failure, ordered by their first seed. They come from the build
+ * that found the failure and from all later builds.
+ */
 function evidenceFor(sql: Sql, failures: readonly number[]): Promise<RangeEvidence[]> {
   return sql<RangeEvidence>(
     `select f.id as failure, c.build, c.build > f.last_build as is_newer, s.first_seed, s.done, s.failed, coalesce(g.seeds, 0) as seen
@@ -62,7 +65,11 @@ function evidenceFor(sql: Sql, failures: readonly number[]): Promise<RangeEviden
   );
 }
 
-/** Counts the distinct seeds of some ranges, and the part of them that `count` selects. */
+/**
+ * Counts the distinct seeds of ranges that are ordered by their first seed. `count` selects some of each
+ * range's runs. Because ranges may overlap, `selected` is that share of all runs, applied to the distinct
+ * seeds.
+ */
 function distinctSeeds(
   ranges: readonly RangeEvidence[],
   count: (range: RangeEvidence) => number,
@@ -78,13 +85,15 @@ function distinctSeeds(
   return { total, selected: runs === 0 ? 0 : Math.floor((total * selected) / runs) };
 }
 
-/** An absence, and the newest build that contributed to it. */
+/** The evidence that a failure is gone, and the newest build that contributed to the evidence. */
 interface MeasuredAbsence {
   readonly absence: FailureAbsence;
   readonly build: number;
 }
 
-/** Returns, by id, the evidence that these failures are gone. It omits those that no newer build has tried. */
+/**
+ * Returns, by id, the evidence that these failures are gone. It omits those that no newer build has tried.
+ */
 export async function absencesOf(
   sql: Sql,
   failures: readonly number[],

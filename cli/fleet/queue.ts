@@ -31,7 +31,7 @@ export interface Batch {
  *
  * - 'investigate' shrinks it and bisects the builds.
  * - 'notify' sends the webhook notification.
- * - 'recheck' tries its seed in a newer build.
+ * - 'recheck' tries to reproduce the failure in a newer build.
  *
  * These values are stored in the database.
  */

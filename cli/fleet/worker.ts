@@ -224,7 +224,8 @@ export class FleetWorker {
       await lockFailures(sql, range.package);
       if (isThere === true)
         await sql('update fleet.failures set last_build = greatest(last_build, $2) where id = $1', id, build);
-      // These few seeds close nothing. The campaigns may have passed enough while this task was waiting.
+      // The seeds of this recheck do not count towards closing the failure. But the campaigns may have passed
+      // enough seeds while this task kept the failure open.
       await closeFixed(sql, [id]);
     };
   }

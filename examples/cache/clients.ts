@@ -15,7 +15,7 @@ export default async function (client: AsyncClient) {
   }
 }
 
-// The old primary is demoted only after the workload has ended.
+// Reads once more after recovery, because the old primary is demoted only after the workload has ended.
 export async function finalReads(client: AsyncClient) {
   await client.operation({ f: 'read' }, () => redis.get('k'));
 }

@@ -1,6 +1,7 @@
 /**
  * Confirms a failure before it is reported. A run must be a function of its seed, so a failure that does not
- * recur in a fresh context says nothing about the program. It shows that state leaks from one run to the next.
+ * recur in a fresh context says nothing about the program. It shows that state leaks from one run to the
+ * next.
  */
 import { msg } from '../base/message.ts';
 import { reloaderOf } from '../run/reload.ts';
@@ -48,8 +49,9 @@ function outcomeOf({ info: { verdict } }: RunFile): string {
 }
 
 /**
- * Adds a hint to a failure of a callback program that has module state. Its author may expect the machines to
- * share that state. The test is whether the run changes if they do.
+ * Adds a hint to a failure if the run depends on a callback program's module variables. Each machine has its
+ * own copy of them, but the author may expect the machines to share them. To find out, this repeats the run
+ * with shared variables and compares the traces.
  */
 export function explainModuleState(request: RunRequest, file: RunFile): RunFile {
   const { info } = file;
@@ -66,7 +68,7 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
   return { ...file, info: { ...info, verdict: { ...info.verdict, violations } } };
 }
 
-/** Null if the run throws. */
+/** Runs the request and returns the digest of its trace, or null if the run throws. */
 function digestOf(request: RunRequest): string | null {
   try {
     return runScenario(request).info.digest;

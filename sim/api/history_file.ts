@@ -180,7 +180,9 @@ export interface HistoryCheckResult {
   readonly otherModels: readonly string[];
   /** `inconclusive` is not a pass: the search ran out of budget, or the history has too little to check. */
   readonly verdict: 'passed' | 'failed' | 'inconclusive';
-  /** True if the history passed and the model demands linearizability. Many models check weaker properties. */
+  /**
+   * True if the history passed and the model demands linearizability. Many models check weaker properties.
+   */
   readonly isLinearizable: boolean;
   /** The number of operations in the history. */
   readonly operations: number;
@@ -220,7 +222,10 @@ export class HistoryCheckError extends Error {
   override readonly name = 'HistoryCheckError';
 }
 
-/** What the checker of one model found. To a checker, `linearizable` means only that the model holds. */
+/**
+ * What the checker of one model found. Here the verdict `linearizable` means only that the history satisfies
+ * the model, which may demand less than linearizability.
+ */
 interface ModelResult extends Omit<HistoryCheckResult, 'verdict' | 'otherModels' | 'isLinearizable'> {
   readonly verdict: SearchVerdict;
 }

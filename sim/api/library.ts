@@ -114,7 +114,10 @@ export interface ReplayedRun extends Run {
 export interface ShrunkRun extends Run {
   /** The remaining faults and requests, one per line. */
   readonly steps: readonly string[];
-  /** False if the budget ran out. More `attempts` may then give a smaller run. */
+  /**
+   * True if the shrinker ran out of things to try. False if it used up its `attempts` first, so that more of
+   * them may give a smaller run.
+   */
   readonly exhausted: boolean;
 }
 

@@ -3,7 +3,7 @@ import { alwaysEmptySources } from '../run/earned_pass.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { grouped, plural } from './format.ts';
 
-/** `1,204 operations, 31 faults (crash 20, pause 11), 2 of 3 goals reached` */
+/** Returns a line such as `1,204 operations, 31 faults (crash 20, pause 11), 2 of 3 goals reached`. */
 export function summarizePass(results: readonly SwarmResult[]): string {
   const activities = activitiesOf(results);
   const families = new Map<string, number>();

@@ -2,9 +2,9 @@
  * The runs that `simTest` keeps because they once failed. They are stored by test name in a JSON file that
  * users commit.
  *
- * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the faults
- * are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed either, the
- * test says so.
+ * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the
+ * faults are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed
+ * either, the test prints a warning.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -25,7 +25,7 @@ export interface Regression {
   readonly faults: readonly ScheduledFault[];
 }
 
-/** The failed runs by test name. A run that threw has no fault schedule, and is stored as its seed. */
+/** The failed runs by test name. A run that threw or had no faults is stored as only its seed. */
 export type Corpus = Readonly<Record<string, readonly (string | Regression)[]>>;
 
 const seedSchema = z.string().regex(/^\d+$/, 'a string of digits');
@@ -109,12 +109,13 @@ export interface RegressionPlan {
 }
 
 /**
- * Returns `request`, which runs the seed's nemesis, if that fails or still injects the stored faults. Otherwise
- * returns a replay of those faults, if they apply or make the run fail.
+ * Decides how to rerun a stored failure. It first tries `request`, in which the nemesis draws faults from the
+ * seed. If that run fails or injects all the stored faults, the plan is `request`. Otherwise the plan is a
+ * replay of the stored faults. If they no longer apply, the plan falls back to `request` and sets `stale`.
  */
 export function planRegression(request: RunRequest, stored: Regression): RegressionPlan {
   const drawn = tryRun(request);
-  // The test runs it again, and reports what went wrong.
+  // The test will run `request` again, and report the error or the violation.
   if (drawn instanceof Error || !drawn.verdict.passed) return { request, stale: null };
   const machines = machinesOf(drawn);
   if (stored.machines.some((name, at) => machines[at] !== name)) {
@@ -154,7 +155,9 @@ function tryRun(request: RunRequest): RunInfo | Error {
   }
 }
 
-/** Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply. */
+/**
+ * Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply.
+ */
 export function withStoredFaults(
   request: RunRequest,
   path: string,

@@ -48,12 +48,12 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
 }
 
 /**
- * Returns a directory that belongs to `owner` alone: the first of `preferred`, `preferred.2`, ... that is free
- * or already the owner's. Repeating a run thus replaces its own files, and never those of another scenario
- * with the same name. The claim is atomic, so parallel processes cannot get the same directory.
+ * Returns a directory that belongs to `owner` alone: the first of `preferred`, `preferred.2`, ... that is
+ * free or already the owner's. Repeating a run thus replaces its own files, and never those of another
+ * scenario with the same name. The claim is atomic, so parallel processes cannot get the same directory.
  */
 export function claimDirectory(preferred: string, owner: readonly unknown[]): string {
-  // A hash, because the owner has absolute paths, and users share these directories.
+  // Store a hash, because `owner` contains absolute paths, and users may share these directories with others.
   const id = createHash('sha256').update(JSON.stringify(owner)).digest('hex');
   for (let number = 1; ; number++) {
     const directory = number === 1 ? preferred : `${preferred}.${number}`;

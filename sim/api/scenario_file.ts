@@ -1,7 +1,7 @@
 /**
  * A scenario loaded from a user's file. The file is compiled if necessary, imported and validated. Its
- * checksum is recorded in the trace, because only the same file reproduces the same run. Further
- * instances of it, with fresh module state, come from a bundle (run/reload.ts).
+ * checksum is recorded in the trace, because only the same file reproduces the same run. Further instances of
+ * the scenario, with fresh module state, come from a bundle (run/reload.ts).
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -90,7 +90,8 @@ function reloadable(path: string, exports: Exports, moduleOf: () => string): Com
   const reload = (): unknown => defaultExport(path, bundledExports(path, moduleOf()));
   const hasPrograms = Object.values(scenario.machines).some(programOf);
   if (hasPrograms) checkSharedVariables(path, readFileSync(moduleOf(), 'utf8'), reload() as Scenario);
-  // Bundling takes a second, which a single run can do without, unless its machines need instances too.
+  // Bundling takes about a second, so the first run uses the instance that is already loaded. That is not
+  // possible with callback programs, because each of their boots needs a new instance from the bundle.
   let isUnused = !hasPrograms;
   setReloader(scenario, () => {
     if (!isUnused) return completeScenario(reload(), path);

@@ -12,8 +12,8 @@ import { findField } from './user_code.ts';
 const change = String.raw`(?:\.[\w$]+|\[.*?\])*(?:\+\+|--| [-+*|?&]{0,2}= |\.(?:push|unshift|splice|add|set|delete)\()`;
 
 /**
- * Throws UsageError for such a variable. `scenario` comes from `bundle`, in which the bundler has given each
- * module variable a name that no other variable has.
+ * Throws UsageError if a property reads a module variable that a callback program changes. `scenario` must
+ * come from the source code `bundle`, in which the bundler has given each module variable a unique name.
  */
 export function checkSharedVariables(path: string, bundle: string, scenario: Scenario): void {
   const { machines = {}, check, always = {}, eventually = {} } = scenario;
@@ -24,7 +24,8 @@ export function checkSharedVariables(path: string, bundle: string, scenario: Sce
     eventually: codeOf(Object.values(eventually).map((each) => ('holds' in each ? each.holds : each))),
   };
   for (const [name] of bundle.matchAll(/(?<=^var )\w+/gm)) {
-    // Neither a member (`a.name`) nor a key (`name:`), but a spread (`...name`).
+    // Matches a use of the variable. That includes a spread (`...name`), but not a member (`a.name`) or a key
+    // (`name:`).
     const use = String.raw`(?<![\w$]|[^.]\.)${name}(?![\w$:])`;
     if (!new RegExp(`${use}${change}|(?:\\+\\+|--)${use}`).test(programs)) continue;
     const [field] = Object.entries(readers).find(([, code]) => new RegExp(use).test(code)) ?? [];

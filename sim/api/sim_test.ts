@@ -65,8 +65,8 @@ const optionsSchema = overridesSchema.extend({
 const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);
 
 /**
- * A seed failed, a goal was never reached, or the test is inconclusive. For a seed, the message has the command
- * that reproduces it.
+ * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
+ * message has the command that reproduces it.
  */
 export class SimTestError extends Error {
   /** Always `SimTestError`. */
@@ -81,8 +81,9 @@ const goalSeedsMin = 10;
 /**
  * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
  * then new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to
- * `runs/`. The test also fails if it is inconclusive: a property read only empty data, a kind of operation never
- * succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
+ * `runs/`. The test also fails if it is inconclusive: a property read only empty data, a kind of operation
+ * never succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws
+ * UsageError if an option or the scenario is invalid.
  *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
@@ -227,8 +228,9 @@ type SeedOutcome =
 const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
 
 /**
- * Returns a function that runs a test's seeds. The scenario's closures cannot be copied, so it looks for state
- * that leaks through them: the first seed runs twice, and a failure repeats both its own seed and the first.
+ * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
+ * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
+ * later seed fails, it repeats both that seed and the first one.
  */
 function seedRunner(): (request: RunRequest) => SeedOutcome {
   let first: readonly [RunRequest, RunFile] | undefined;

@@ -51,8 +51,9 @@ export class ThreadRunner implements Runner {
   }
 
   /**
-   * Repeats each new kind of failure in a new thread. If it does not recur there, then an earlier run of this
-   * thread caused it, or the scenario is not deterministic.
+   * Executes a run. If it fails in a way that has not been confirmed yet, repeats it in a new thread. If the
+   * failure does not recur there, then an earlier run of this thread caused it, or the scenario is not
+   * deterministic.
    */
   async run(run: SwarmRun): Promise<RunOutcome> {
     const first = await this.runOnce(run);

@@ -10,7 +10,10 @@ import { locate } from '../run/location.ts';
 import type { RunState, Scenario } from '../run/scenario.ts';
 import { type CallKind, openCall, watched } from '../world/open_call.ts';
 
-/** A `check` gets longer, because it may search a whole history. */
+/**
+ * How long each kind of call may run, in wall time. A `check` gets longer, because it may search a whole
+ * history.
+ */
 const limitSeconds: Readonly<Record<CallKind, number>> = { callback: 5, script: 5, property: 5, check: 10 };
 
 const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
@@ -37,14 +40,16 @@ export function watchForLoops(file: string): void {
   // The inspector sees the thread's real global object, not the one of Jest's sandbox.
   const global = runInThisContext('globalThis') as object;
   if (isMainThread && !(hookName in global))
-    // A run does not need the watchdog, so it goes on if that thread fails.
+    // A run does not need the watchdog, so it continues if the watchdog's thread fails.
     startThread('watchdog', { execArgv: [] })
       .on('error', () => undefined)
       .unref();
   Object.assign(global, { [hookName]: lookForLoop });
 }
 
-/** Returns those of the scenario's `always`, `eventually` and `check` that it has, under the watchdog. */
+/**
+ * Returns the scenario's `always`, `eventually` and `check`, wrapped so that the watchdog times their calls.
+ */
 export function watchProperties({
   always,
   eventually,
@@ -79,7 +84,8 @@ function lookForLoop(): string | null {
   seen.polls = number === seen.call && waiting === 0 ? seen.polls + 1 : 0;
   seen.call = number;
   if (kind === null || seen.polls < limitSeconds[kind]) return null;
-  // The loop may be deep inside a call into detcd. The process is about to exit, so the limit can stay.
+  // The loop may be deep inside a call into detcd. The process is about to exit, so the stack trace limit
+  // need not be restored.
   Error.stackTraceLimit = 100;
   const { location } = locate(new Error().stack);
   const place = location === undefined ? seen.file : `${location.file}:${location.line}`;

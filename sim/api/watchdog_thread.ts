@@ -59,8 +59,8 @@ while (found === null) {
 }
 writeSync(2, `${found}\n`);
 session.connectToMainThread();
-// Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect". Test runners replace
-// `process.exit`, so this takes its two steps itself.
+// Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect". Test runners
+// replace `process.exit`, so emit `exit` and call `reallyExit` directly, as Node's own `process.exit` does.
 session.post('Runtime.evaluate', {
   expression: 'process.getBuiltinModule("fs").closeSync(2), process.emit("exit", 2), process.reallyExit(2)',
 });

@@ -1,4 +1,6 @@
-/** `Map.groupBy`, which Node 20 lacks. Groups are in order of first occurrence, and a null key drops an item. */
+/**
+ * `Map.groupBy`, which Node 20 lacks. Groups are in order of first occurrence, and a null key drops an item.
+ */
 export function groupBy<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => string | null,

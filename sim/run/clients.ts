@@ -85,7 +85,7 @@ export type RequestResult<Value = unknown> =
 /** The response to a request that certainly had no effect: `respond(refused)`. */
 export const refused: unique symbol = Symbol.for('detcd: refused');
 
-/** What the clients run: the scenario's field of the same name. */
+/** The script that the clients run, named after its field in the scenario. */
 export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
 
 /** Runs the workload. A service that has its own client protocol implements this. */
@@ -388,7 +388,8 @@ export class ScriptClients implements ClientPool<Client> {
     } = wait;
     const { number: lane, cause } = host.machine;
     this.requested ||= this.phase === 'workload';
-    // The operations of one process of a history never overlap.
+    // In a history, the operations of one process must not overlap. So a concurrent one gets a new process
+    // id.
     if (state.pending++ > 0) state.process += this.states.length;
     const id = this.world.nextOperationId();
     const text = trace.string(JSON.stringify({ kind: 'other', description: dataText(input) }));

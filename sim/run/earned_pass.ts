@@ -6,8 +6,8 @@
  *     the nemesis never injected a fault
  *     there was no run
  *
- * `simTest`, `swarm` and `run` all decide here. One seed may miss a rare event, so a `sample` of a test's
- * seeds is inconclusive only if more seeds would not help.
+ * `simTest`, `swarm` and `run` all use this module. One seed may miss a rare event. So if only some of a
+ * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
  */
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -32,7 +32,10 @@ const operationsSucceed: Property = {
   guarantee: 'Each kind of operation succeeds at least once.',
 };
 
-/** A short run may end before the first fault, but several in a row rarely do. */
+/**
+ * The number of runs needed before a lack of faults is inconclusive. One short run may end before its first
+ * fault, but several in a row rarely do.
+ */
 const faultlessRunsMin = 3;
 const sourcesShown = 5;
 
@@ -70,12 +73,18 @@ export function withEarnedVerdict(file: RunFile): RunFile {
   return { ...file, info: { ...file.info, verdict: earned } };
 }
 
-/** Keeps the replay of an inconclusive run from passing. Other replays only show whether a violation recurs. */
+/**
+ * Returns `replayed`. If the recorded run was inconclusive, it first applies `withEarnedVerdict`, so that the
+ * replay does not pass instead. Any other replay only shows whether a violation recurs.
+ */
 export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
   return verdictNameOf(recorded.info.verdict) === 'inconclusive' ? withEarnedVerdict(replayed) : replayed;
 }
 
-/** Lists what `check` read and never found. It may be misspelt, although the check had other data. */
+/**
+ * Lists the sources, such as log topics, that were empty whenever `check` read them. They may be misspelt,
+ * even if `check` found data in other sources.
+ */
 export function alwaysEmptySources(runs: readonly Activity[]): string[] {
   const reads = runs.flatMap((run) => run.reads).filter(({ property }) => property === checkId);
   return [...groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
@@ -84,8 +93,8 @@ export function alwaysEmptySources(runs: readonly Activity[]): string[] {
 }
 
 /**
- * Adds the kinds of operation that never succeeded to the results that only show the symptom: a workload
- * without progress, and a model without a successful operation.
+ * Explains two results that are only symptoms: a workload without progress, and a model that had no
+ * successful operation to check. It adds to them the kinds of operation that never succeeded.
  */
 export function explainedBy(activity: Activity, verdict: Verdict): Verdict {
   const causes = failedKinds([activity], 'test').map(messageOf);
@@ -134,7 +143,8 @@ function failedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReaso
   const all = runs.flatMap(({ operations }) => operations);
   const attemptsOf = (counts: readonly KindOutcomes[]): number =>
     counts.reduce((sum, { attempts }) => sum + attempts, 0);
-  // Faults may well defeat the few attempts of a rare kind.
+  // Faults can make all of a few attempts fail. So a kind counts as failed only after many attempts, or if
+  // every run attempted it. In a sample, those runs must also have had no faults.
   const isTelling = (counts: readonly KindOutcomes[]): boolean =>
     attemptsOf(counts) >= attemptsTelling ||
     (counts.length === runs.length && (scope === 'test' || !runs.some(hasFaults)));

@@ -1,4 +1,4 @@
-/** Counts the faults of a run by family, for the summary of a pass. */
+/** Counts the faults of a run by family, for the summary of a passing test and for earned_pass.ts. */
 import type { FaultFamily } from '../faults/default_nemesis.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
@@ -20,8 +20,8 @@ const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
 };
 
 /**
- * Simultaneous entries of one family count once, because a partition has an entry for each direction. `links`
- * is the network without faults.
+ * Returns the number of faults in each family. Simultaneous entries of one family count once, because a
+ * partition has an entry for each direction. `links` has the network's parameters without faults.
  */
 export function countFaultFamilies(
   schedule: readonly ScheduledFault[],

@@ -23,8 +23,9 @@ export interface FaultHooks<Verbs = unknown> {
   /** What the service's own faults receive as their first argument. */
   readonly faultContext?: unknown;
   /**
-   * Whether it stands for something that is not under test, as a stub does (default false). The default
-   * nemesis then injects only the service's own faults, unless `nemesis.machines` names it.
+   * Whether the service stands for a system that is not under test, as a stub does (default false). On its
+   * machines, the default nemesis then injects only the service's own faults, unless `nemesis.machines` names
+   * the service.
    */
   readonly exempt?: boolean;
   /**
@@ -63,7 +64,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly endpoints: readonly number[];
   readonly network: VirtualNetwork;
   readonly usualLinks: LinkParameters;
-  /** While true, scheduled faults are dropped. The shrinker would otherwise move them into the setup. */
+  /**
+   * While true, scheduled faults are dropped. It is true until the workload's setup, if there is one, has
+   * ended. The shrinker could otherwise move faults into the setup.
+   */
   isSuspended = false;
   private readonly world: World;
   private readonly services: RegisteredGroup[] = [];

@@ -106,7 +106,10 @@ export function none(items: object | string | null): void {
 const expectedEmpty = Symbol.for('detcd: expected empty');
 const shared = globalThis as { [expectedEmpty]?: unknown[] };
 
-/** Returns a list that collects the empty values which `none` accepts, until the next call. */
+/**
+ * Returns a new list, to which `none` adds each empty value that it accepts until `watchNone` is called
+ * again.
+ */
 export function watchNone(): readonly unknown[] {
   return (shared[expectedEmpty] = []);
 }
@@ -195,7 +198,8 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
 
 /**
  * Finds the two records behind the first duplicate of `unique(records.map(({ id }) => id))`. They are in the
- * topic that has exactly these values in one field. Wrong evidence is worse than none, so a tie gives none.
+ * topic that has exactly these values in one field. If several match, it returns no records, because wrong
+ * evidence would mislead.
  */
 function duplicatesAmong(values: readonly unknown[], logs: Logs): LogRecord[] {
   const keys = values.map((value) => JSON.stringify(value));

@@ -97,7 +97,10 @@ interface ArrayInt {
 
 const twoTo32 = 0x1_0000_0000;
 
-/** The methods of fast-check's `Random`. Clones share the words that were drawn, and each has a position. */
+/**
+ * The methods of fast-check's `Random`. Clones share the list of 32-bit words drawn so far, and each clone
+ * has its own position in that list.
+ */
 class FastCheckRandom {
   private readonly stream: RandomStream;
   private readonly words: number[];
@@ -138,7 +141,7 @@ class FastCheckRandom {
     return this.next(53) / (Number.MAX_SAFE_INTEGER + 1);
   }
 
-  /** fast-check 3 generates doubles from this. Its bounds have two words. */
+  /** fast-check 3 uses this method to generate doubles. `min` and `max` each have two 32-bit words. */
   nextArrayInt(min: ArrayInt, max: ArrayInt): ArrayInt {
     const valueOf = ({ sign, data }: ArrayInt): bigint =>
       BigInt(sign) * data.reduce((value, word) => (value << 32n) | BigInt(word), 0n);

@@ -1,5 +1,6 @@
 /**
- * Finds the message and the fields in a logged line. All of these have the topic `charged` and the field `id`:
+ * Finds the message and the fields in a logged line. All of these have the topic `charged` and the field
+ * `id`:
  *
  *     console       [billing] charged { id: 1 }
  *     pino          {"level":30,"id":1,"msg":"charged"}
@@ -7,7 +8,8 @@
  *     winston       2024-01-01T12:00:00.000Z info: charged {"id":1}
  *     Nest          [Nest] 7  - 01/01/2024, 12:00:00 PM   LOG [Billing] charged { id: 1 } +2ms
  *
- * Only what cannot be part of a sentence counts as a prefix. `skipped: charged` keeps the topic `skipped`.
+ * A topic is matched after prefixes such as timestamps and levels. Text that could be part of a sentence is
+ * never a prefix, so `skipped: charged` has the topic `skipped`.
  */
 import { parseLiteral } from './literals.ts';
 
@@ -16,7 +18,10 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The content of a logged line. */
 export interface LogEntry {
   readonly fields: Fields;
-  /** The strings that a topic may start: the message with all, some and none of its prefixes. */
+  /**
+   * A line has a topic if one of these strings starts with it. They are the message with all, some and none
+   * of its prefixes.
+   */
   readonly headings: readonly string[];
   /** The message without prefixes and colours. */
   readonly message: string;
@@ -44,7 +49,10 @@ const laterLevel = new RegExp(String.raw`^(?:${levels})\s+`);
 const prefixesMax = 8;
 /** The fields in which JSON loggers put the message. */
 const messageKeys = ['msg', 'message', 'event', '@message'];
-/** How Nest introduces a logged object, up to its brace. */
+/**
+ * Matches the start of a message that is only an object: Nest's optional `Object:` label, followed by a brace
+ * or by nothing.
+ */
 const objectLabel = /^(?:Object(?:\(\d+\)|:)\s*)?(?=\{|$)/;
 const bracesTriedMax = 4;
 
@@ -94,7 +102,8 @@ function asFields(value: unknown): Fields {
 function findFields(steps: readonly string[], following: () => string[]): Fields {
   const [line = ''] = steps;
   const message = steps.at(-1) ?? '';
-  // An indented line continues another, so an object that starts there is not a record.
+  // A message that ends with `{` starts an object that spans several lines. An indented line is excluded,
+  // because its brace opens an object nested in an earlier line's.
   if (/^(?:\S.*)?\{$/.test(message)) return firstObject([message, ...following()].join('\n'));
   if (line.includes('{')) return firstObject(line);
   if (steps.length === 1) return {};

@@ -79,7 +79,7 @@ export class Logs {
     return this.lines.map((_, at) => this.entryAt(at).message);
   }
 
-  /** The start of what a machine had last logged at this time, which usually says why it exited. */
+  /** Returns the first line of a machine's last log entry up to `atMs`. That usually says why it exited. */
   lastLineOf(machine: string, atMs: number): string {
     const line = this.lines.findLast((each) => each.machine === machine && each.atNs / nsPerMs <= atMs);
     return line?.text.split('\n', 1)[0] ?? '(no output)';

@@ -21,7 +21,7 @@ import type { World } from './world.ts';
 
 type AnyOperation = Operation<unknown, unknown>;
 
-/** This many failures in a row are not explained by a fault or two. */
+/** If at least this many attempts all fail, a fault or two cannot explain it. */
 export const attemptsTelling = 10;
 
 /** The fields that usually name an operation, in order of preference. */
@@ -71,7 +71,7 @@ function groupByInput(operations: readonly AnyOperation[], keyOf: (input: unknow
   return groupBy(operations, ({ input }) => keyOf(input));
 }
 
-// --- kinds
+// --- Deriving an operation's kind from its input
 
 function isHttp(input: unknown): input is HttpRequest {
   const { method, url } = Object(input) as Partial<HttpRequest>;
@@ -109,7 +109,7 @@ function routeOf(input: unknown): string | null {
   );
 }
 
-// --- outcomes
+// --- Deciding whether an operation succeeded, and explaining failures
 
 /** The status code, if an HTTP request got a response. */
 function statusOf({ input, outcome }: AnyOperation): number | undefined {
@@ -127,13 +127,19 @@ function isSuccess(operation: AnyOperation): boolean {
   return !error && !err && ok !== false && success !== false;
 }
 
-/** A path may name a key that is never written. Some request of the method must still succeed. */
+/**
+ * Whether a request counts as a success of its route. A 404 for a lookup does, because the path may name a
+ * key that is never written. It does not count as a success of the HTTP method.
+ */
 function isRouteServed(operation: AnyOperation): boolean {
   const isLookup = isHttp(operation.input) && /^(?:GET|HEAD|DELETE)$/i.test(operation.input.method);
   return isSuccess(operation) || (isLookup && statusOf(operation) === 404);
 }
 
-/** Describes a response if there was one, because faults also cause refusals and timeouts. */
+/**
+ * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
+ * timeouts may only be due to faults.
+ */
 function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
   const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
   if (response?.outcome.status === 'ok')

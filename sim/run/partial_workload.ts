@@ -27,7 +27,10 @@ export class OperationLimit {
     this.kept = kept;
   }
 
-  /** Counts the next operation. Returns its earliest start if it is kept, and `ended` after the last range. */
+  /**
+   * Counts the next operation. Returns its earliest start time if it is kept, `removed` if it is not, and
+   * `ended` if no kept operation remains.
+   */
   admit(): { readonly atNs: number } | 'removed' | 'ended' {
     const range = this.kept[this.rangeIndex];
     if (range === undefined) return 'ended';

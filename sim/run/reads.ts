@@ -44,7 +44,7 @@ export class Reads {
     };
   }
 
-  /** Lists the reads so far. Those of a property that found nothing come with hints. */
+  /** Lists the reads so far. If a property found no data at all, its reads of log topics come with hints. */
   list(world: World): PropertyRead[] {
     return this.properties.flatMap(({ id: property, sources, hasData }) =>
       [...sources].map(([source, { isEmpty, topic }]) => ({
@@ -77,7 +77,10 @@ class PropertyReads {
   readonly sources = new Map<string, { readonly isEmpty: boolean; readonly topic: string | undefined }>();
   hasData = false;
   private readonly role: Role;
-  /** The reads of the current call. They are counted after it, once `none` has seen them. */
+  /**
+   * The reads of the current call. They are counted after the call, when it is known which values it passed
+   * to `none`.
+   */
   private readonly pending: Read[] = [];
   private view: RunState | undefined;
 
@@ -88,12 +91,14 @@ class PropertyReads {
 
   watch<Result>(property: (state: RunState) => Result): (state: RunState) => Result {
     return (state) => {
-      // An invariant runs after every event, so it gets the plain state as soon as it has seen data.
+      // Stop recording once the property has seen data. That saves time, because an invariant runs after
+      // every event.
       if (this.hasData) return property(state);
       this.pending.length = 0;
       const expectedEmpty = watchNone();
       const result = property((this.view ??= this.viewOf(state)));
-      // A workload's checker that returns reports may use notes only to record violations.
+      // A property that returns checker reports may use `notes` only for violations, so empty notes are
+      // normal.
       const hasReports = [result].flat().some(isReport);
       for (const { source, value, topic } of this.pending) {
         const isEmpty = isEmptyData(value);
@@ -120,7 +125,9 @@ class PropertyReads {
         this.record(callText('file', args), text ?? '');
         return text;
       },
-    }; // The generated input, and numbers and flags such as `nowMs`, describe the run, not what the system did.
+    };
+    // Reading `input`, or a number or flag such as `nowMs`, is not recorded. Those describe the run, and not
+    // what the system did.
     return viewOf(
       state,
       (key, value) =>
@@ -131,7 +138,8 @@ class PropertyReads {
 
   /** Looks one level into a service's state: `services.store.keys('/jobs/')` is a source of its own. */
   private serviceView(source: string, service: unknown): unknown {
-    // Liveness is first polled after the faults, and an empty state, such as a drained queue, is often its goal.
+    // For a liveness property, any read of a service counts as data. It is first polled after the faults, and
+    // an empty state, such as a drained queue, is often its goal.
     if (this.role === 'eventually') this.record(source, true);
     if (this.role === 'eventually' || service === undefined) return service;
     if (!isPlainObject(service)) return this.record(source, service);
@@ -160,7 +168,7 @@ function callText(name: string, args: readonly unknown[]): string {
   return `${name}(${shown.map((each) => (typeof each === 'string' ? `'${each}'` : '...')).join(', ')})`;
 }
 
-// --- hints
+// --- Hints that explain why a log topic was empty
 
 function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hint' | 'isSuspect'> {
   const messages = world.logs.messages();
@@ -188,7 +196,7 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
     return { hint, isSuspect: true };
   }
   const exit = explainFailedExit(world);
-  // A process that still fails after the recovery does so in any seed.
+  // A process that still fails after the faults are healed probably fails in every seed.
   const isLooping = world.exits.some(({ code, atMs }) => code !== 0 && atMs * nsPerMs > world.healedNs);
   if (exit !== undefined) return { hint: exit, isSuspect: isLooping };
   if (messages.length === 0) {
@@ -221,7 +229,10 @@ function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hin
   return { hint };
 }
 
-/** `mayFail` hides a crash loop from the verdict, and it is the likeliest reason for missing logs. */
+/**
+ * Describes the last exit with a non-zero code, if any. `mayFail` hides a crash loop from the verdict, and a
+ * crash loop is the likeliest reason for missing logs.
+ */
 function explainFailedExit(world: World): StructuredMessage | undefined {
   const failed = world.exits.filter(({ code }) => code !== 0);
   const last = failed.at(-1);

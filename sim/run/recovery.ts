@@ -5,8 +5,10 @@
  *     outage     |-----------------D-----------------|
  *     attempts   x x  x    x        x                x                                   ok
  *
- * TCP retransmits like that, and so does a client above it, for which the outage lasts until TCP has caught
- * up: 2 D. The world knows TCP's timers, so healing waits for exactly those. It cannot know a client's.
+ * TCP retransmits like that, so it may take until 2 D to catch up. A client above TCP therefore sees an
+ * outage of up to 2 D, and may back off for as long again. The simulator knows TCP's timers, so the recovery
+ * phase waits for exactly those. It cannot know a client's timers, so the liveness deadline must allow for
+ * them.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { tcpOf } from './tcp_bridge.ts';
@@ -21,8 +23,9 @@ export function awaitRetransmissions(world: World): void {
 }
 
 /**
- * The default deadline of a liveness property: 2 D for a client's backoff, and D for its work. D is the whole
- * fault phase, at least as long as the scenario has it, so that shrinking a run does not tighten it.
+ * The default deadline of a liveness property: 2 D for a client's backoff plus D for its work, and at least
+ * 30 s. D is the length of the fault phase. It is never less than the scenario's own duration, so that
+ * shrinking a run does not tighten the deadline.
  */
 export function livenessDeadlineMs({ faultsEndNs }: World, scenarioDurationMs: number): number {
   return Math.max(deadlineMsMin, 3 * scenarioDurationMs, 3 * Math.ceil(faultsEndNs / nsPerMs));

@@ -1,6 +1,6 @@
 /**
- * Orders a run's violations so that the first is the one to fix. Reports, swarm groups and the shrinker all go
- * by the first.
+ * Orders a run's violations so that the first is the one to fix. Reports, swarm groups and the shrinker all
+ * go by the first.
  *
  *     1  a program could not be simulated, so nothing else is reliable
  *     2  a server failed before it listened, even if its clients gave up earlier
@@ -8,7 +8,8 @@
  *     4  a service never became ready
  *     5  all others, in the order of their checks
  *
- * Within 4 and 5, a failed process goes before every violation that is not earlier than it.
+ * Within 4 and 5, a process failure is placed before the first violation that occurred at the same time or
+ * later.
  */
 import type { Property, Violation } from '../trace/violation.ts';
 import { fullySimulated, noFailure } from './process.ts';

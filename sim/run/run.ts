@@ -299,7 +299,9 @@ export class Run {
       if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
       instance.startFaults?.((stream) => this.injector.createNemesis(name, stream));
     }
-  } /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
+  }
+
+  /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
   private scriptOf(phase: 'setup' | 'finalReads'): ((client: unknown) => Script) | undefined {
     const { program, input } = this;
     const script = program === undefined ? this.request.scenario[phase] : () => programScript(program, phase);
@@ -468,7 +470,8 @@ export class Run {
   private activity(): Activity {
     const { world, injector } = this;
     const { scenario } = this.request;
-    const { mustEarnPass = false, workload, operationKind } = scenario; // A write that succeeded in the setup must not hide that every write of the workload failed.
+    const { mustEarnPass = false, workload, operationKind } = scenario;
+    // A write that succeeded in the setup must not hide that every write of the workload failed.
     const outside = new Set(this.phases.operations);
     const history =
       mustEarnPass && workload !== undefined

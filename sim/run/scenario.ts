@@ -35,7 +35,7 @@ export type NemesisOf<Of extends Machines> = {
   ? Nemesis & All
   : Nemesis;
 
-/** What a workload's client and the state of a run have of the scenario's `input`. */
+/** The field through which clients and properties read the scenario's `input`. */
 export interface WithInput<Input> {
   /** A copy of the value that this run drew from `input`. Undefined if the scenario has none. */
   readonly input: Input;
@@ -47,8 +47,8 @@ export type HistoryModel = Model<any, any, any>;
 
 /**
  * A simulation test. `Primary` is the name of the service that the workload targets, and `Input` is the type
- * of its input. Omit the last two parameters: they exist only so that a scenario of specific services can be
- * assigned to `Scenario`.
+ * of the scenario's `input`. Omit the last two parameters: they exist only so that a scenario of specific
+ * services can be assigned to `Scenario`.
  */
 export interface Scenario<
   Of extends Machines = Machines,
@@ -102,8 +102,8 @@ export interface Scenario<
   readonly consistency?: 'linearizable' | 'sequential';
   /**
    * Names the kind of an operation from its input. A test is inconclusive if some kind never succeeds. Return
-   * null for an operation that need not succeed. The default goes by the HTTP method and route, a field such as
-   * `op` or `type`, the first word, or else the names of the fields.
+   * null for an operation that need not succeed. The default goes by the HTTP method and route, a field such
+   * as `op` or `type`, the first word, or else the names of the fields.
    */
   // oxlint-disable-next-line typescript/no-explicit-any
   operationKind?(this: void, input: any): string | null;
@@ -157,8 +157,8 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
   readonly expectsRequests?: boolean;
   /**
-   * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true for
-   * a user's scenario. Built-in scenarios have coverage goals instead.
+   * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true
+   * for a user's scenario. Built-in scenarios have coverage goals instead.
    */
   readonly mustEarnPass?: boolean;
 }
@@ -166,8 +166,8 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
 /** A liveness property with its own deadline. */
 export interface Liveness<Of extends Machines = Machines, Input = unknown> {
   /**
-   * Counted from when the faults are healed and TCP has retransmitted what they dropped. The default allows
-   * for exponential backoff: three times `durationMs`, and at least 30,000.
+   * The deadline. It starts once the faults are healed and TCP has retransmitted the segments that they
+   * dropped. The default allows for exponential backoff: three times `durationMs`, and at least 30,000.
    */
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */

@@ -40,7 +40,7 @@ type Phase = keyof PhaseScripts;
 interface PhaseRun {
   /** Whether every client has returned, or one has failed. */
   readonly hasEnded: () => boolean;
-  /** Reports a violation unless the phase succeeded. Returns whether it did. */
+  /** Reports a violation if the phase failed. Returns whether the phase succeeded. */
   readonly conclude: () => boolean;
 }
 
@@ -48,7 +48,7 @@ interface PhaseRun {
 export class WorkloadPhases {
   /** See `RunInfo.unscriptedOperations`. */
   readonly operations: number[] = [];
-  /** The number of notes that these phases recorded. */
+  /** The number of `client.note` records that these phases made. */
   noteCount = 0;
   hasSetupFailed = false;
   private readonly world: World;
@@ -131,8 +131,8 @@ export class WorkloadPhases {
   }
 
   /**
-   * Records the clients' operations from the trace event `first` on. Returns a description if there are some
-   * and none of them succeeded.
+   * Adds the operations that the clients invoked from the trace event `first` on to `operations`. Returns a
+   * message if there was at least one and none succeeded, and otherwise null.
    */
   private collectOperations(phase: Phase, first: number): StructuredMessage | null {
     const { trace, lanes } = this.world;

@@ -46,7 +46,7 @@ export interface WorkloadRuntime {
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void;
   /** Reports the violations that show only at the end of the run. */
   report(): void;
-  /** Releases what it holds outside the world. */
+  /** Releases the runtime's resources outside the simulation. */
   dispose(): void;
 }
 
@@ -87,14 +87,17 @@ export class ProgramClient {
 
   get number(): number {
     return this.link.client.number;
-  } /** The value that the run drew from the scenario's `input`, if it has one. */
+  }
+
+  /** The value that the run drew from the scenario's `input`, if it has one. */
   get input(): unknown {
     return Reflect.get(this.link.client, 'input');
   }
 
   /**
-   * Records an operation. `start` must perform it and call `complete`. `then` gets the recorded outcome. An
-   * operation that the shrinker has removed is refused without `start`. After `stop`, neither is called.
+   * Records an operation. `start` must perform it and call `complete`, and `then` gets the recorded outcome.
+   * If the shrinker has removed the operation, `then` gets `refused` and `start` is not called. Neither is
+   * called after `stop`, or after the last operation that the shrinker kept.
    */
   operation(
     input: unknown,
@@ -140,7 +143,7 @@ export class ProgramClient {
     this.link.client.note(topic, data);
   }
 
-  /** The program has reached the end of the phase. */
+  /** Ends the phase, as soon as no operation is pending. */
   finish(): void {
     this.isFinishing = true;
     if (this.pending > 0 || this.isStopped) return;

@@ -67,7 +67,10 @@ export interface MachineGroup {
   readonly machines: readonly number[];
   /** Whether the workload targets it. */
   readonly isPrimary: boolean;
-  /** Whether the run uses its own `clients`, if it has any: it is primary, and the workload is not a program. */
+  /**
+   * Whether the run uses this service's own `clients`, if it has any. True if the service is primary and the
+   * workload is not a program.
+   */
   readonly providesClients: boolean;
 }
 
@@ -126,7 +129,8 @@ export class World implements Topology {
   /** @internal */
   readonly violations: Violation[] = [];
   /**
-   * The violations that are known to have caused others. They are reported first.
+   * The failures of servers that never listened. They cause other violations, so they are reported before
+   * those.
    * @internal
    */
   readonly rootCauses = new Set<Violation>();

@@ -1,7 +1,7 @@
 /**
  * The shrinker's search state. A case holds the parts of a run that the shrinker may change. Each candidate
- * case is run, and is accepted only if it has the same violation and its control run has no new one. The
- * control run of a case is that case without its faults.
+ * case is run, and is accepted only if it has the same violation and its control run has no violation that is
+ * new compared with the original's control run. The control run of a case is that case without its faults.
  */
 import { assert } from '../../core/base/assert.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
@@ -183,7 +183,8 @@ export class Search {
 
   /**
    * Runs candidates in order until one reproduces the violation, and makes that one the current case. Returns
-   * its position, or -1 if none does. The result does not depend on the degree of parallelism. `allows` can reject a run that reproduces the violation.
+   * its position, or -1 if none does. The result does not depend on the degree of parallelism. `allows` can
+   * reject a run that reproduces the violation.
    */
   attemptFirst(candidates: Iterable<ShrinkCase>, allows: RunFilter = () => true): number {
     const { parallel } = this.options;
@@ -197,7 +198,8 @@ export class Search {
       const key = JSON.stringify(candidate);
       if (key === now || this.rejected.has(key) || window.some((each) => each.key === key)) continue;
       window.push({ candidate, key, position });
-      // A window never reaches past the budget, or more threads would try more candidates.
+      // A window of parallel candidates never exceeds the remaining budget. Otherwise the result would depend
+      // on the number of threads.
       if (window.length < Math.min(width, this.options.attempts - this.tried)) continue;
       const found = this.tryWindow(window, allows);
       if (found >= 0) return found;
@@ -241,7 +243,7 @@ export class Search {
     );
   }
 
-  /** A run without faults is its own control run. */
+  /** If the run has no faults, records it as its own control run, which saves running it again. */
   private noteControl(from: ShrinkCase, { faultSchedule, verdict }: RunInfo): void {
     if (faultSchedule.every(isAnnotation))
       this.controls.set(JSON.stringify({ ...from, faultSchedule: [] }), verdict.violations);

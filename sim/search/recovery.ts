@@ -1,8 +1,8 @@
 /**
  * What the shrinker must leave alone, so that it never shortens a system's recovery.
  *
- * "At least 40 jobs are done" fails for any program if the run is cut short, or if a machine that was down for
- * a second now stays down. Such a run has the same violation, but no longer shows the bug:
+ * "At least 40 jobs are done" fails for any program if the run is cut short, or if a machine that was down
+ * for a second now stays down. Such a run has the same violation, but no longer shows the bug:
  *
  *     original     kill at 5 s, restart at 6 s, check at 30 s     fails only if the program is stuck
  *     shorter      kill at 5 s, restart at 6 s, check at 11 s     fails for a correct program, too
@@ -21,7 +21,10 @@ import type { Violation } from '../trace/violation.ts';
 import { defaultDiskLatency } from '../world/disk/faults.ts';
 import { defaultLinks, type LinkParameters } from '../world/network.ts';
 
-/** Whether more time or more work could have prevented the violation. A `check` can assert anything. */
+/**
+ * Whether the violation might be prevented by more time or more work. A failed `check` usually counts,
+ * because it can assert anything. A duplicate that `unique` found does not.
+ */
 export function mayBeLackOfProgress(
   { id, messageId, atNs, operations }: Violation,
   { check }: CompleteScenario,
@@ -29,7 +32,7 @@ export function mayBeLackOfProgress(
 ): boolean {
   if (id === 'scenario/check') return messageId !== 'scenario/duplicate';
   if (/^(?:eventually|workload)\//.test(id)) return true;
-  // It may be one of the reports that `check` returns, and nothing that happened earlier proves it.
+  // A violation after the fault phase that cites no operations may come from a report that `check` returned.
   return check !== undefined && atNs >= durationMs * nsPerMs && operations.length === 0;
 }
 
@@ -48,7 +51,10 @@ export function isRepair(entry: ScheduledFault, faults: FaultRegistry, { links }
   return faults.isRepair(entry);
 }
 
-/** Whether two runs differ only in their fault events, so that the faults which differ had no effect. */
+/**
+ * Whether two runs have the same events apart from their fault events, which suggests that the differing
+ * faults had no effect. It compares only each event's kind, lane and time.
+ */
 export function isSameBehaviour(a: Trace, b: Trace): boolean {
   for (let i = 0, j = 0; ; i++, j++) {
     while (i < a.length && a.kinds[i] === Kind.fault) i++;

@@ -150,7 +150,10 @@ function passesFor(
   return isResizable ? passes : passes.filter(({ name }) => name !== 'members');
 }
 
-/** Times are rounded last, because rounding may make them later. Returns false if the budget ran out. */
+/**
+ * Runs all passes. Times are rounded last, because rounding may make them later. Returns false if the budget
+ * ran out.
+ */
 function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
   if (!runPasses(search, passes)) return false;
   search.pass = 'times';
@@ -159,8 +162,9 @@ function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
 }
 
 /**
- * Shrinks a run without changing its length, moving a fault or making one last longer. The workload comes
- * last, so that less work cannot stand in for a fault. Returns false if the budget ran out.
+ * Shrinks a run without changing its length, moving a fault or making one last longer. The workload is shrunk
+ * last. Otherwise a run that fails from too little work could make a fault look unnecessary. Returns false if
+ * the budget ran out.
  */
 function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultRegistry): boolean {
   const repairs: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
@@ -172,7 +176,7 @@ function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultReg
     { name: 'faultSchedule', run: () => removeEntries(search, isFault) },
     {
       name: 'repairs',
-      // A repair may go only if it has nothing left to repair.
+      // Remove a repair only if the run behaves the same without it.
       run: () => removeEntries(search, repairs, ({ trace }) => isSameBehaviour(trace, search.file.trace)),
     },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
@@ -180,7 +184,8 @@ function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultReg
   if (!runPasses(search, faultPasses)) return false;
   const { current } = search;
   const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
-  // If doing nothing violates the property, then so does doing too little, whatever the bug is.
+  // Leave the workload alone if idle clients violate the property even without faults. A smaller workload
+  // could then fail only because it does too little, whatever the bug is.
   if (
     idle === current ||
     search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false

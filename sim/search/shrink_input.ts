@@ -1,8 +1,8 @@
 /**
  * Shrinks a run's input with its arbitrary's own shrink candidates.
  *
- * The input and the faults hold each other in place. Here the bug needs the fault to hit operation c. Neither
- * dropping a and b nor moving the fault reproduces it, but doing both does:
+ * Sometimes the input and the faults can shrink only together. In this example, the bug needs the fault to
+ * hit operation c. Dropping a and b loses the bug, and so does moving the fault earlier. Doing both keeps it:
  *
  *     input    a   b   c         c
  *     fault           ^         ^
@@ -14,8 +14,9 @@ import type { Search, ShrinkCase } from './candidates.ts';
 import { loadCalls } from './shrunk_steps.ts';
 
 /**
- * Simplifies the input. Run it before single operations are removed: they are kept by number, and another
- * input renumbers them. With `movesFaults`, it also tries each shorter input with the faults moved earlier.
+ * Simplifies the input. Run it before single operations are removed: the remaining operations are identified
+ * by number, and another input renumbers them. With `movesFaults`, it also tries each shorter input with the
+ * faults moved earlier.
  */
 export function shrinkInput(search: Search, request: RunRequest, movesFaults: boolean): void {
   const { input: arbitrary } = request.scenario;
@@ -47,7 +48,10 @@ function* casesFrom(
   }
 }
 
-/** How far the first fault must move if the operation just after it, or just before it, becomes the first. */
+/**
+ * Returns up to two distances by which to move the faults earlier. Each assumes that an operation next to the
+ * first fault, just after it or just before it, becomes the run's first operation.
+ */
 function shiftsOf({
   current: {
     faultSchedule: [fault],

@@ -29,7 +29,7 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
   return listsCalls ? lines : [...lines, ...countedByClient(calls)];
 }
 
-/** States whether the faults are needed, from the shrunk run's control run. */
+/** States whether the shrunk run needs its faults, going by its control run: the same run without faults. */
 export function describeControlRun({
   after,
   violation,

@@ -225,7 +225,7 @@ function failure(scenario: string, violation: Violation, origin?: string): Failu
 export interface SwarmTally {
   /** The number of runs, excluding canaries. */
   readonly runs: number;
-  /** Those runs. */
+  /** The results of all runs, excluding canaries. */
   readonly results: readonly SwarmResult[];
   readonly failedRuns: number;
   readonly virtualNs: number;

@@ -11,11 +11,11 @@ export interface Activity {
   readonly operations: readonly KindOutcomes[];
 }
 
-/** One source of data that a property read. Sources that it passed to `none` are not listed. */
+/** One source of data that a property read. An empty source that it passed to `none` is not listed. */
 export interface PropertyRead {
   /** The property's id, such as `scenario/check`. */
   readonly property: string;
-  /** As the user wrote it, such as `logs("charged")`. */
+  /** The expression that read the data, such as `logs('charged')`. */
   readonly source: string;
   readonly isEmpty: boolean;
   /** Why the source may be empty. */
@@ -31,6 +31,8 @@ export interface KindOutcomes {
   readonly parent?: string;
   readonly attempts: number;
   readonly successes: number;
-  /** How the attempts usually ended. Present only if none succeeded. */
+  /**
+   * Why the attempts failed, such as an error response that one of them got. Present only if none succeeded.
+   */
   readonly failure?: StructuredMessage;
 }

@@ -1,4 +1,6 @@
-/** One response of a legal history gets a value that nothing wrote. The explanation must blame that response. */
+/**
+ * One response of a legal history gets a value that nothing wrote. The explanation must blame that response.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Operation, TransactionStep } from '../../sim/checkers/history/operation.ts';
 import { checkAgainstModel } from '../../sim/checkers/linearizability/check.ts';
@@ -17,7 +19,10 @@ const histories = runs(12, 1000);
 const stepsMax = 5_000_000;
 const garbage = 987_654;
 
-/** Calls `test` until it has accepted `histories` seeds. It returns false if a history has nothing to change. */
+/**
+ * Calls `test` with one seed after another, until it has returned true `histories` times. `test` returns
+ * false if the seed's history has no response to change.
+ */
 function forHistories(test: (draw: Draw, label: string) => boolean): void {
   let tested = 0;
   for (let seed = 1; tested < histories && seed < 3 * histories; seed++)

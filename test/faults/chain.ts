@@ -103,7 +103,9 @@ export const chain = (bug: ChainBug | null) =>
     },
   });
 
-/** The same with nothing but frequent power losses, which can hit the time between a write and its sync. */
+/**
+ * Like `chain`, but the only faults are frequent power losses, which can hit between a write and its sync.
+ */
 export const chainWithPowerLosses = (bug: ChainBug | null): ReturnType<typeof chain> => ({
   ...chain(bug),
   *nemesis(nemesis) {

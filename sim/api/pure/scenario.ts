@@ -133,8 +133,8 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
   return {
     // A default name does not seed the run, so that renaming the file changes nothing.
     ...(name === undefined && { seedPrefix: '' }),
-    // Idleness is the only sign of a forgotten `yield*`. A workload without a parameter is idle on purpose.
-    // So is one whose input happens to be empty.
+    // A workload that sends no request has probably forgotten a `yield*`. But a workload without a parameter
+    // is idle on purpose, and a scenario with `input` may draw an empty value.
     expectsRequests:
       given.input === undefined &&
       (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),

@@ -7,10 +7,12 @@
  *     add add ... add  |  add  read = 99
  *     the count is 99  |  the window
  *
- * The cut is the instant at which the last of the early operations takes effect. A search lists every state
- * that the object can have then. An operation that was pending at that time may be on either side. If it is
- * before the cut in every order, it is dropped. If in some, it is relaxed. So every linearization of the
- * history gives one of the window, and a window that is not linearizable is a true counterexample.
+ * The early operations are those to be summarized, and the cut is the instant at which the last of them takes
+ * effect. A search lists every state that the object can have at the cut. Any other operation that was
+ * pending then may take effect on either side of the cut. If it comes before the cut in every valid order, it
+ * is dropped. If it does so only in some orders, it is relaxed (see `holdingOnly`). So every linearization of
+ * the history gives a linearization of the window, and a window that is not linearizable is a true
+ * counterexample.
  */
 import type { Operation } from '../history/operation.ts';
 import {
@@ -80,7 +82,7 @@ export function windowAfter<State, Input, Output>(
   if (verdict === 'unknown' || states.length === 0 || states.length > statesMax)
     return { window: null, steps };
   const late = operations.filter((each) => !early.has(each) && timesBefore.get(each) !== orders);
-  // A full model takes a set of states wherever it takes one.
+  // The model's functions accept a set of possible states (`anyOf`) in place of a single state.
   const started = { ...model, initial: (states.length === 1 ? states[0] : anyOf(states)) as State };
   const checker: PartitionChecker<Input, Output> = searchByModel(started);
   const rest = holdingOnly({ operations: late, model }, (each) => !timesBefore.has(each));

@@ -30,7 +30,8 @@ export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'r
   readonly refused: typeof refused;
   /**
    * Calls `perform` and records it as one operation of the history. The model gets `input`, and the value of
-   * `perform` as the output (null for undefined). Both must be plain data. The result never rejects:
+   * `perform` as the output (null for undefined). Both must be plain data. The promise never rejects. Its
+   * `status` is one of:
    *
    * - `ok`: `perform` resolved.
    * - `refused`: it resolved to `client.refused`, or the shrinker removed the operation.

@@ -50,7 +50,10 @@ function addHooks(build: PluginBuild): void {
   });
 }
 
-/** Declares where a module is, if it asks. Line numbers stay the same. */
+/**
+ * Returns declarations of `import.meta`, `__dirname` and `__filename`, for those that the module uses. They
+ * have no line break, so the module's line numbers stay the same.
+ */
 function placeOf(path: string, text: string): string {
   const meta = { url: pathToFileURL(path), dirname: dirname(path), filename: path };
   const names = (['dirname', 'filename'] as const).filter(
@@ -64,8 +67,8 @@ function placeOf(path: string, text: string): string {
 }
 
 /**
- * Moves the import declarations out of the function, to the end of the module, so that the source map stays
- * valid. The pattern depends on the pinned version of esbuild.
+ * Moves the import declarations out of the exported function, where they are not allowed. They go to the end
+ * of the module, so that the source map stays valid. The pattern depends on the pinned version of esbuild.
  */
 export function hoistImports(code: string): string {
   const imports: string[] = [];

@@ -1,4 +1,7 @@
-/** Async workloads, as the world's thread sees them. The worker's side is workload_client.ts. */
+/**
+ * The side of an async workload that runs in the simulator's thread. The side in the worker thread is
+ * workload_client.ts.
+ */
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
@@ -73,7 +76,7 @@ const failureHint = msg(
   'If faults may make this call fail, put it inside client.operation().',
 );
 
-/** What the world's thread tells a workload's process. */
+/** A command from the simulator's thread to a workload's process. */
 export type WorkloadCommand =
   readonly ['run', WorkloadPhase, number: number, input: unknown] | readonly ['over', WorkloadPhase];
 
@@ -146,8 +149,8 @@ class WorkloadProcess {
 }
 
 /**
- * Other programs' HTTP and gRPC calls are traced as operations. A client's are parts of the operations that it
- * declares, so they are only shown as log lines of the trace.
+ * Traces a client's HTTP and gRPC calls as log lines. For other programs, each such call is traced as an
+ * operation. A client declares its operations itself, and its calls are only parts of them.
  */
 function httpCallsAsLogs({
   world,

@@ -16,12 +16,12 @@ type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unk
 const pendingMax = 1000;
 const reasonLengthMax = 200;
 
-/** Loads the module, and then runs each phase that the world's thread asks for. */
+/** Loads the module, and then runs each phase that the simulator's thread asks for. */
 export function startWorkload(process: NodeProcess, start: ProgramOptions): void {
   const { send } = process.remote<WorkloadCalls>();
   const random = process.random.fork('client');
   const runs = new Map<WorkloadPhase, PhaseRun>();
-  // The process must outlive a phase that has returned.
+  // Keep the process alive after a phase has returned, because later phases run in it too.
   process.activeHandles.add({ what: 'operation' });
   const module = startProgram(process, start);
   const functions = Promise.resolve(module.done).then(() =>
@@ -146,7 +146,7 @@ class PhaseRun {
         response = await (promise as PromiseLike<unknown>);
         send.complete(start, this.resultOf(response, callSite));
       } catch (error) {
-        // No fault causes this error, and as an unknown outcome it would hide a bug of the test.
+        // A ReferenceError is a bug in the test, and never due to a fault. An unknown outcome would hide it.
         if (error instanceof ReferenceError) this.reject(String(error), error);
         send.complete(start, { status: 'unknown' }, describeError(error));
       }
@@ -166,7 +166,7 @@ class PhaseRun {
 
   private resultOf(value: unknown, callSite: Error): RequestResult {
     if (value === refused) return { status: 'refused' };
-    // Whether a 500 had an effect, and what the body means, is for the workload to say.
+    // Reject a raw Response. Only the workload knows whether a 500 had an effect, and what the body means.
     if (Object.prototype.toString.call(value) === '[object Response]')
       this.reject(
         "an operation's output: expected plain data, got a Response. Throw unless it is ok, and return its text() or json().",
@@ -189,7 +189,7 @@ class PhaseRun {
   }
 }
 
-/** One line, with the cause, because `fetch` only says "fetch failed". */
+/** Describes an error on one line. It includes the cause, because `fetch` only says "fetch failed". */
 function describeError(error: unknown): string {
   const lineOf = (value: unknown): string =>
     (value instanceof Error ? `${value.name}: ${value.message}` : inspect(value)).split('\n')[0] ?? '';

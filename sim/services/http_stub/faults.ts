@@ -20,7 +20,7 @@ import type { RandomStream } from '../../world/random.ts';
 export type StubFault =
   'rateLimit' | 'serverError' | 'serverErrorAfterEffect' | 'slowResponse' | 'lostResponse';
 
-/** A fault that waits for requests. Only `slowResponse` has a `delayMs`. */
+/** An injected fault that will hit the next `requests` requests. Only `slowResponse` uses `delayMs`. */
 export interface ArmedFault {
   readonly fault: StubFault;
   readonly delayMs: number | undefined;
@@ -36,7 +36,7 @@ export class ArmedFaults {
     this.machine = machine;
   }
 
-  /** Replaces an earlier fault of the same type. */
+  /** Adds a fault. It replaces any earlier fault of the same type. */
   arm(fault: ArmedFault): void {
     this.armed = [...this.armed.filter((each) => each.fault !== fault.fault), fault];
   }
@@ -53,10 +53,13 @@ export class ArmedFaults {
   }
 }
 
-/** The delay of a `slowResponse` that names none. */
+/** The delay of a `slowResponse` that has no `delayMs`. */
 export const defaultDelayMs = 10_000;
 const requestCounts = [1, 2, 5, 100];
-/** Around the usual client timeouts. */
+/**
+ * The delays that the default nemesis and the shrinker choose from. They lie around the usual client
+ * timeouts.
+ */
 const delaysMs = [500, 2000, 6000, 15_000, 45_000];
 
 type Description = (fields: { machine: string; requests: number }, delayMs: number) => StructuredMessage;

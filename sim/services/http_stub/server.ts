@@ -6,7 +6,7 @@ import { fromBytes } from '../../../core/base/bytes.ts';
 import type { TcpHandler, TcpSocket } from '../../world/tcp.ts';
 import { formatResponse, parseRequest, type WireRequest, type WireResponse } from './wire.ts';
 
-/** Handles a request, and calls `respond` once, now or later. Null resets the connection. */
+/** Handles a request, and calls `respond` once, now or later. Responding with null resets the connection. */
 export type Exchange = (request: WireRequest, respond: (response: WireResponse | null) => void) => void;
 
 /** Serves HTTP/1.1 on an accepted socket. */

@@ -1,7 +1,8 @@
 /**
  * A stub of a third party's HTTP API. It stands for a system that the test does not own, so it is up before
- * any other machine, and the default nemesis neither crashes nor pauses it. It misbehaves only in the ways
- * that its `faults` list (faults.ts). It uses nothing but the public `Service` interface.
+ * any other machine, and the default nemesis neither crashes nor pauses it. Of the stub's own faults
+ * (faults.ts), the default nemesis injects only those in the `faults` option. The stub uses nothing but the
+ * public `Service` interface.
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -32,7 +33,7 @@ export interface StubRequest {
   readonly data: any;
   /** The name of the machine that sent it. */
   readonly from: string;
-  /** The true virtual time of its arrival. */
+  /** The virtual time of its arrival, unaffected by any machine's clock skew. */
   readonly atMs: number;
 }
 
@@ -228,7 +229,10 @@ class Stub<State> {
     };
   }
 
-  /** Without this, a delay that began before the recovery phase would use up the time to recover. */
+  /**
+   * Sends the responses that `slowResponse` is still delaying. Otherwise a delay that began before the
+   * recovery phase would use up the time to recover.
+   */
   releaseSlowResponses(): void {
     for (const release of this.slowResponses) release();
   }
@@ -244,7 +248,7 @@ class Stub<State> {
 
   private runHandler(request: StubRequest): StubResponse {
     const response = this.handle?.(request, this.state) ?? {};
-    // To the schema, a Promise would be an empty response.
+    // Reject a Promise explicitly, because `responseSchema` would accept it as an empty response.
     const schema = discardPromise(response)
       ? z.never('a response, because it is synchronous')
       : responseSchema;

@@ -16,7 +16,7 @@ export interface WireRequest extends RequestHead {
   readonly body: string;
 }
 
-/** The first request of a connection's unread bytes. */
+/** The result of parsing the first request in a connection's unread bytes. `length` is its size in bytes. */
 export type ParseResult =
   | { readonly kind: 'request'; readonly request: WireRequest; readonly length: number }
   | { readonly kind: 'incomplete'; readonly expectsContinue: boolean }
@@ -57,7 +57,10 @@ function parseHead(text: string): RequestHead | null {
   return { method, target, headers: Object.fromEntries(headers), isLast };
 }
 
-/** `end` is Infinity until the last chunk has arrived. Returns null if a chunk is malformed. */
+/**
+ * Decodes a chunked body. `end` is the offset after it, or Infinity while it is incomplete. Returns null if a
+ * chunk is malformed.
+ */
 function readChunks(received: string, start: number): { bytes: string; end: number } | null {
   let bytes = '';
   for (let at = start; ;) {

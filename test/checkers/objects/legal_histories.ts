@@ -1,4 +1,6 @@
-/** Long histories of objects that are linearizable by construction, with concurrent calls and lost responses. */
+/**
+ * Long histories of objects that are linearizable by construction, with concurrent calls and lost responses.
+ */
 import type { ObjectCall, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
 import { impossible } from '../../../sim/checkers/linearizability/model.ts';
 import {

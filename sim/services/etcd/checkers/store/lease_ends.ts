@@ -1,6 +1,6 @@
 /**
- * Derives from "lease not found" responses when a lease had ended, so that the search stops guessing that open
- * puts attached keys to it later.
+ * Uses "lease not found" responses to derive by when a lease had ended. The search for a valid order then
+ * need not consider that a later open put (one without a response) attached a key to that lease.
  *
  *     grant(7) |---|   put(a, lease 7) = not found |---|   put(b, lease 7) |--- no response
  *                                                          ^ cannot have produced a revision
@@ -15,7 +15,7 @@ import { returnedBefore, type Slots } from './slots.ts';
 
 /** What a history proves about the ends of its leases. */
 export interface LeaseEnds {
-  /** Per slot: the leases, by number, that had ended before the next revision. */
+  /** For each slot (see slots.ts): the leases, by number, that had ended before the next revision. */
   readonly bySlot: ReadonlyMap<number, readonly number[]>;
   /** The open operations that use or end a lease, and were called after it had ended. */
   readonly tooLate: ReadonlySet<number>;
