@@ -31,7 +31,8 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
    * For a fault that stays active: returns the parameter values that end it, one set for each place where it
    * is active. The recovery phase passes each set to `apply`.
    */
-  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[]; /**
+  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];
+  /**
    * Whether these values end the fault, like those that `heal` returns (default: never). The shrinker keeps
    * such entries if removing them would make a fault last longer than in the failing run.
    */

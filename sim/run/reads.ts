@@ -101,8 +101,10 @@ class PropertyReads {
       // normal.
       const hasReports = [result].flat().some(isReport);
       for (const { source, value, topic } of this.pending) {
-        const isEmpty = isEmptyData(value);
-        if (isEmpty && (expectedEmpty.includes(value) || (hasReports && source === 'notes'))) continue;
+        const parts = partsOf(value);
+        const isEmpty = parts.every(isEmptyData);
+        const isExpected = [value, ...parts].some((each) => expectedEmpty.includes(each));
+        if (isEmpty && (isExpected || (hasReports && source === 'notes'))) continue;
         this.hasData ||= !isEmpty;
         this.sources.set(source, { isEmpty: isEmpty && this.sources.get(source)?.isEmpty !== false, topic });
       }
@@ -150,6 +152,11 @@ class PropertyReads {
         : this.record(`${source}.${key}`, value),
     );
   }
+}
+
+/** A state such as `{ orders: [] }` is empty if its fields are. Any other value is its own only part. */
+function partsOf(value: unknown): unknown[] {
+  return isPlainObject(value) ? Object.values(value) : [value];
 }
 
 /** Returns an object with the same keys, whose values pass through `map` whenever they are read. */

@@ -36,6 +36,19 @@ export default {
   },
 };`;
 
+it('an import inside a template literal stays there when the scenario is bundled', () => {
+  const file = `import { callback } from 'detcd';
+const source = \`
+import x from "missing";
+\`;
+export default {
+  machines: { a: callback(() => ({})) },
+  durationMs: 1000,
+  check: () => source.includes('missing'),
+};`;
+  expect(detcdIn(project({ 'inline.ts': file }), 'run', 'inline.ts', '--no-out').code).toBe(0);
+});
+
 it('a store in a module variable fails alike in a swarm and alone, and the report names the cause', () => {
   const folder = project({ 'shared.ts': sharedMap });
   const inSwarm = swarm(folder, './shared.ts', 5).at(-1);

@@ -5,6 +5,7 @@ import {
   callback,
   type Client,
   etcd,
+  httpStub,
   none,
   refused,
   replay,
@@ -55,6 +56,17 @@ describe('a property that read only empty data', () => {
     expect(reasonsOf({ ...calm, machines: { etcd: etcd({ members: 1 }) }, check }, 1)).toMatchObject([
       { fields: { sources: ["services.etcd.keys('/jobs/')"] } },
     ]);
+  });
+
+  it('is inconclusive if it read a state whose collections are all empty, unless it asserts that', () => {
+    const machines = { pay: httpStub({ state: () => ({ orders: [] }) }) };
+    const checking = (assertion: (orders: unknown[]) => void): Scenario => ({
+      ...calm,
+      machines,
+      check: ({ services }) => assertion((services['pay'] as { state: { orders: unknown[] } }).state.orders),
+    });
+    expect(reasonsOf(checking(unique), 1)).toMatchObject([{ fields: { sources: ['services.pay.state'] } }]);
+    expect(reasonsOf(checking(none), 1)).toEqual([]);
   });
 
   it.each([

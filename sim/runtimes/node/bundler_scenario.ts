@@ -25,7 +25,8 @@ export function scenarioOptions(file: string): BuildOptions {
     // This includes the package's subpaths.
     external: ['detcd'],
     ignoreAnnotations: true,
-    supported: { 'top-level-await': false },
+    // Template literals become one-line strings, so that `hoistImports` cannot match a line inside one.
+    supported: { 'top-level-await': false, 'template-literal': false },
     define: { 'import.meta': '__detcdMeta' },
     sourceRoot: new URL('.', url).href,
     banner: {

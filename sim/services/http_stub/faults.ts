@@ -96,7 +96,9 @@ export function defineStubFault(fault: StubFault, isDrawn: boolean): CustomFault
         : descriptions[fault]({ machine: nameOf(machine), requests }, delayMs),
     shrink: (values) => [
       ...requestCounts.filter((each) => each < values.requests).map((requests) => ({ ...values, requests })),
-      ...delaysMs.filter((each) => each < (values.delayMs ?? 0)).map((delayMs) => ({ ...values, delayMs })),
+      ...delaysMs
+        .filter((each) => each < (values.delayMs ?? (fault === 'slowResponse' ? defaultDelayMs : 0)))
+        .map((delayMs) => ({ ...values, delayMs })),
     ],
     heal: (armed) => (armed.isArmed(fault) ? [{ machine: armed.machine, requests: 0 }] : []),
     isRepair: ({ requests }) => requests === 0,
