@@ -118,15 +118,17 @@ function sizesOf({ lanes, options: { spares = 0 } }: RunInfo): string[] {
 }
 
 function violationSections(violations: readonly Violation[], style: Style): string[][] {
-  const more = violations.length - itemsShown;
+  // One bug often violates a property many times, so show the first violation of each property.
+  const shown = violations
+    .filter(({ id }, at) => violations.findIndex((each) => each.id === id) === at)
+    .slice(0, itemsShown);
+  const more = violations.length - shown.length;
   return [
-    ...violations
-      .slice(0, itemsShown)
-      .map((violation) => [
-        style(wrapped(formatViolation(violation), '  '), 'bold'),
-        ...violation.details.map((line) => wrapped(line.message, '    ')),
-        ...(violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : []),
-      ]),
+    ...shown.map((violation) => [
+      style(wrapped(formatViolation(violation), '  '), 'bold'),
+      ...violation.details.map((line) => wrapped(line.message, '    ')),
+      ...(violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : []),
+    ]),
     ...(more > 0 ? [[`  and ${plural(more, 'more violation')}; see the report`]] : []),
   ];
 }

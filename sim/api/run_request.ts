@@ -79,6 +79,7 @@ export function recordedScenario(
   path: string,
   file: string | undefined,
 ): Pick<RunRequest, 'scenario' | 'source'> {
+  if (source === undefined && findScenario(name) === undefined) return scenarioOfTest(name, path, file);
   if (source === undefined) {
     if (file === undefined) return { scenario: scenarioNamed(name) };
     throw new UsageError(`--scenario: ${path} was recorded with the built-in scenario ${name}.`);
@@ -92,4 +93,21 @@ export function recordedScenario(
     );
   }
   return { scenario: found.scenario, source };
+}
+
+/** `simTest` and `run()` get a scenario as an object, so their traces do not record a file to compare with. */
+function scenarioOfTest(
+  name: string,
+  path: string,
+  file: string | undefined,
+): Pick<RunRequest, 'scenario' | 'source'> {
+  const recorded = `${path} was recorded by a test, with its scenario ${name}`;
+  if (file === undefined)
+    throw new UsageError(
+      `${recorded}. Run that test with the \`reproduce\` command that it printed, or name a file that exports the scenario with --scenario FILE.`,
+    );
+  const { scenario, source } = loadScenario(file);
+  if (scenario.name !== name)
+    throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${scenario.name}.`);
+  return { scenario, source };
 }

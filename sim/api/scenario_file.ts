@@ -136,6 +136,10 @@ function evaluated(path: string, evaluate: () => Exports): Exports {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
+    if (/\.(?:test|spec)\.\w+$/.test(path))
+      throw new UsageError(
+        `${path} is a test file. Run it with your test runner, or name a file whose default export is a scenario.`,
+      );
     const help = /'detcd'/.test(String(error))
       ? ' Install detcd in that project (see docs/how-to/install.md).'
       : '';

@@ -114,6 +114,10 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
         ),
       }))
       .filter(({ targets }) => targets.length > 0);
+    if (possible.length === 0 && options.faults?.includes('service') === true)
+      throw new UsageError(
+        "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
+      );
     if (possible.length === 0) return;
     const enabled = random.shuffle(possible).slice(0, random.between(1, possible.length));
     yield* nemesis.sleep(500);

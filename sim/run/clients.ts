@@ -265,7 +265,7 @@ export class ScriptClients implements ClientPool<Client> {
         progress,
         msg(
           'workload/no-response',
-          '{clients} got no response within {seconds} s after all faults had ended',
+          'no operation of {clients} succeeded within {seconds} s after all faults had ended',
           fields,
         ),
         { details },

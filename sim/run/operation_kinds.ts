@@ -150,14 +150,10 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
-    msg(
-      'operations/no-response',
-      '{refusals} were refused, and {timeouts} timed out or failed without a response',
-      {
-        refusals,
-        timeouts: operations.length - refusals,
-      },
-    )
+    msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', {
+      refusals,
+      timeouts: operations.length - refusals,
+    })
   );
 }
 

@@ -5,6 +5,8 @@ import { allScenarios } from '../../scenarios/catalogue.ts';
 import { runExitCode } from '../../sim/api/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { createViolation } from '../../sim/trace/violation.ts';
+import { verbatim } from '../../sim/base/message.ts';
 import { detcdHere } from './run_here.ts';
 
 const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out'];
@@ -23,6 +25,21 @@ describe('the report of a run', () => {
     const lines = reportLines(info);
     expect(lines.at(-4)).toMatch(/^PASSED /);
     expect(lines.length).toBeLessThanOrEqual(24);
+  });
+
+  it('explains each violated property once', () => {
+    const { info } = runScenario({
+      scenario: allScenarios[0] as (typeof allScenarios)[0],
+      seed: '1',
+      durationMs: 1000,
+    });
+    const violations = ['a/x', 'a/x', 'a/x', 'b/y'].map((id) => createViolation(id, verbatim('wrong'), 0));
+    const lines = reportLines({ ...info, verdict: { ...info.verdict, passed: false, violations } });
+    expect(lines.filter((line) => /wrong|more violation/.test(line))).toEqual([
+      '  a/x: wrong',
+      '  b/y: wrong',
+      '  and 2 more violations; see the report',
+    ]);
   });
 
   it('prints a failure before the verdict, and lists no passed check', () => {

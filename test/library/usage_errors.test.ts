@@ -207,9 +207,24 @@ it('a syntax error is reported with its line, and File and Event use the machine
 
 it.each([
   ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
+  ["*workload() {}, nemesis: { faults: ['service'] }", 'no targeted service has faults of its own'],
   ["*workload() {}, nemesis: { machines: ['z'] }", '`nemesis.machines`: there is no machine "z"'],
 ])('names the field during the run: %s', (fields, message) => {
   const text = `import { callback } from 'detcd'; export default { durationMs: 1000, ${fields} }`;
   const { err, code } = detcdIn(project({ 'a.mjs': text }), 'run', './a.mjs', '--no-out');
   expect([code, err]).toEqual([2, expect.stringContaining(message)]);
+});
+
+it("a test's trace replays from the CLI once a file names its scenario", () => {
+  const folder = project({
+    'idle.mjs': "export default { name: 'idle', durationMs: 1000, *workload() {} };",
+  });
+  run({ name: 'idle', durationMs: 1000, *workload() {} }).save(folder);
+  expect(detcdIn(folder, 'replay', 'trace.detcd').err).toContain('was recorded by a test');
+  expect(detcdIn(folder, 'replay', 'trace.detcd', '--scenario', './idle.mjs').out).toContain('identical');
+});
+
+it('a test file is not mistaken for a scenario', () => {
+  const folder = project({ 'a.test.mjs': "throw new Error('no suite');" });
+  expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('is a test file');
 });

@@ -103,7 +103,7 @@ export class NodeRuntime implements Runtime {
       ...(listening.length === 0 ? [] : [msg('node/listeners', 'Listening: {listening}.', { listening })]),
       msg(
         'node/unanswered-hint',
-        'Add a machine with that name, or list the address in the `absent` option of node().',
+        "Add a machine with that name (localhost is the caller's own machine), or list the address in the `absent` option of node() or nodeWorkload().",
       ),
     ];
     for (const [address, [caller, name, port, machines, where]] of this.attempts) {

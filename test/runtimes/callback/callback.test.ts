@@ -185,7 +185,7 @@ describe('the default workload clients', () => {
     expect(refusing.info.summary.operations.fail).toBeGreaterThan(0);
     const silent = run(tiny(() => ({ onRequest: () => undefined })));
     expect(silent.info.summary.operations.ok).toBe(0);
-    expect(messages(silent)).toEqual(['c1 got no response within 30 s after all faults had ended']);
+    expect(messages(silent)).toEqual(['no operation of c1 succeeded within 30 s after all faults had ended']);
   });
 });
 
