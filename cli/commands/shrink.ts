@@ -110,7 +110,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   const { file, tried, accepted, exhausted, before, after, violation, withoutFaults } = shrunk;
   const { scenario, seed, options } = file.info;
   const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
-  const left = describeShrunkRun(file, after);
+  const left = describeShrunkRun(file, after, violation);
   if (flags.json === true) {
     const search = { tried, accepted, exhausted, wallMs: Math.round(wallMs) };
     printJson({

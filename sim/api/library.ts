@@ -175,8 +175,8 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
     'shrink() options',
   );
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
-  const { file, after, exhausted } = shrinkRequest(request, { attempts });
-  return resultOf(file, request, { steps: describeShrunkRun(file, after), exhausted });
+  const { file, after, exhausted, violation } = shrinkRequest(request, { attempts });
+  return resultOf(file, request, { steps: describeShrunkRun(file, after, violation), exhausted });
 }
 
 const { test: jestTest } = globalThis as {

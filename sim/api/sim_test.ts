@@ -298,11 +298,11 @@ function shrinkFailure(
 ): { file: RunFile; lines: string[] } {
   try {
     const shrunk = shrink(request, { attempts });
-    const { file, before, after, exhausted } = shrunk;
+    const { file, before, after, exhausted, violation } = shrunk;
     const [had = 0, needs = 0] = [before, after].map(
       ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
     );
-    const steps = describeShrunkRun(file, after);
+    const steps = describeShrunkRun(file, after, violation);
     const omitted = steps.splice(stepsShownMax).length;
     if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
     const lines = [

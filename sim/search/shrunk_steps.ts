@@ -1,7 +1,7 @@
 /** Describes a shrunk run: one line for each remaining fault and client call, in time order. */
 import { nsPerMs } from '../../core/limits.ts';
 import { timesText } from '../checkers/linearizability/report.ts';
-import { isAnnotation, formatShortTime } from '../faults/schedule.ts';
+import { type FaultAction, isAnnotation, formatShortTime } from '../faults/schedule.ts';
 import { finalKey } from '../run/partial_workload.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
@@ -14,11 +14,20 @@ import { FaultRegistry } from '../faults/registry.ts';
 /** With more calls than this, the description shows only per-client counts. */
 const callsShownMax = 12;
 
-export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: ShrinkCase): string[] {
+/** `violation` is the one that the shrinker preserved (default: the run's first). */
+export function describeShrunkRun(
+  file: RunFile,
+  { faultSchedule, knobs }: ShrinkCase,
+  violation: Violation | undefined = file.info.verdict.violations[0],
+): string[] {
   const registry = new FaultRegistry();
   const faults = faultSchedule
     .filter((each) => !isAnnotation(each))
     .map((each) => ({ atNs: each.atNs, line: registry.describeTimed(each, file.info).message }));
+  // Without this step, a fault that the schedule never ends would seem to be active during the violation.
+  const healedNs = healingTimeNs(file);
+  if (healedNs !== null && violation !== undefined && healedNs <= violation.atNs)
+    faults.push({ atNs: healedNs, line: `at ${formatShortTime(healedNs)}  all faults are healed` });
   const calls = [...loadCalls(file), ...watchesOpened(file)];
   const listsCalls = calls.length <= callsShownMax;
   const shown = listsCalls ? calls.map((call) => ({ ...call, line: formatCallLine(call) })) : [];
@@ -27,6 +36,25 @@ export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: Shrin
   const lines = knobSettings === '' ? timed : [`throughout  ${knobSettings}`, ...timed];
   if (file.info.input !== undefined) lines.unshift(`input  ${file.info.input}`);
   return listsCalls ? lines : [...lines, ...countedByClient(calls)];
+}
+
+/**
+ * Returns when the recovery phase healed the last fault, or null if no fault was active by then. Its repairs
+ * are the fault events that are in the trace but not in the fault schedule.
+ */
+function healingTimeNs({ trace, info }: RunFile): number | null {
+  const scheduled = new Set(info.faultSchedule.map(({ atNs, kind }) => `${atNs} ${kind}`));
+  const unscheduled = [...eventsOfKind(trace, 'fault')]
+    .map((event) => ({
+      atNs: trace.timesNs[event] as number,
+      kind: (JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction).kind,
+    }))
+    .filter(({ atNs, kind }) => !scheduled.has(`${atNs} ${kind}`));
+  const kinds = unscheduled.map(({ kind }) => kind);
+  // A service may partition its machines for a final check of its own. Healing that repairs no fault.
+  const isOwnCheck =
+    kinds[0] === 'partition' && kinds.every((kind) => kind === 'partition' || kind === 'heal');
+  return isOwnCheck ? null : (unscheduled.at(-1)?.atNs ?? null);
 }
 
 /** States whether the shrunk run needs its faults, going by its control run: the same run without faults. */

@@ -1,5 +1,8 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
+import { etcd, httpStub, type Scenario } from '../../../sim/api/library.ts';
+import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
+import { completeScenario } from '../../../sim/api/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { caseOf } from '../../../sim/search/candidates.ts';
@@ -25,4 +28,35 @@ it('counts calls per client if there are many', () => {
   expect(lines.join()).toMatch(/c\d: (\w+ (once|\d+ times), )*watch (once|\d+ times)/);
   const counts = [...lines.join().matchAll(/(\w+) (once|\d+)/g)].filter(([, what]) => what !== 'watch');
   expect(counts.reduce((sum, [, , count]) => sum + (count === 'once' ? 1 : Number(count)), 0)).toBe(calls);
+});
+
+describe('the healing of all faults', () => {
+  const pause: ScheduledFault = { atNs: 1e8, kind: 'pause', member: 1 };
+  const resume: ScheduledFault = { atNs: 2e8, kind: 'resume', member: 1 };
+  const failsAtEnd = { machines: { api: httpStub() }, durationMs: 1000, check: () => false };
+
+  function healingSteps(given: Scenario, faultSchedule: ScheduledFault[]): string[] {
+    const file = runScenario({ scenario: completeScenario(given, 'a.ts'), seed: '1', faultSchedule });
+    expect(file.info.verdict.violations).toHaveLength(1);
+    return describeShrunkRun(file, caseOf(file.info)).filter((line) => line.includes('healed'));
+  }
+
+  it('is a step if a fault was still active, and the violation came later', () => {
+    expect(healingSteps(failsAtEnd, [pause])).toEqual(['at 1.000 s  all faults are healed']);
+  });
+
+  it('is left out if the schedule has ended its faults', () => {
+    expect(healingSteps(failsAtEnd, [pause, resume])).toEqual([]);
+  });
+
+  it('is left out if the violation came earlier', () => {
+    const failsAtOnce = { ...failsAtEnd, check: () => true, always: { never: () => false } };
+    expect(healingSteps(failsAtOnce, [pause])).toEqual([]);
+  });
+
+  it("is not confused with etcd's check of a partitioned quorum", () => {
+    const cluster = { ...failsAtEnd, machines: { etcd: etcd({ members: 3 }) } };
+    expect(healingSteps(cluster, [pause, resume])).toEqual([]);
+    expect(healingSteps(cluster, [pause])).toHaveLength(1);
+  });
 });
