@@ -75,6 +75,12 @@ describe('a Node program', () => {
 });
 
 describe('the request parser', () => {
+  it('lower-cases the names of headers, but not their values', () => {
+    expect(parseRequest('GET / HTTP/1.1\r\nIdempotency-Key: Ab\r\n\r\n')).toHaveProperty('request.headers', {
+      'idempotency-key': 'Ab',
+    });
+  });
+
   it.each([
     'POST / HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc',
     'POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nab\r\n1\r\nc\r\n0\r\nSum: 1\r\n\r\n',
@@ -165,6 +171,33 @@ describe('a fault', () => {
       violations: [{ messageId: 'scenario/duplicate' }],
     });
   });
+});
+
+it("cites the requests behind a duplicate in the handler's log", () => {
+  const { violations } = run({
+    machines: { pay: httpStub({ handle: ({ data }, _, log) => log('charged', { order: data }) }) },
+    clients: 1,
+    durationMs: 1000,
+    *workload(client) {
+      for (let attempt = 1; attempt <= 2; attempt++)
+        yield* client.fetch('http://pay/charges', { method: 'POST', body: '1' });
+    },
+    *nemesis(nemesis) {
+      nemesis.stubFault('pay', 'lostResponse');
+      yield* nemesis.sleep(0);
+    },
+    check: ({ logs }) => unique(logs('charged'), 'order'),
+  });
+  expect(violations).toMatchObject([
+    {
+      messageId: 'scenario/duplicate',
+      fields: { field: 'order', value: '1' },
+      details: [
+        { fields: { machine: 'pay', text: 'charged {"order":1} (POST /charges from c1, lostResponse)' } },
+        { fields: { machine: 'pay', text: 'charged {"order":1} (POST /charges from c1)' } },
+      ],
+    },
+  ]);
 });
 
 describe('the default nemesis', () => {

@@ -23,7 +23,10 @@ export interface StubRequest {
   readonly path: string;
   /** The parameters of the query string. */
   readonly query: Readonly<Record<string, string>>;
-  /** The headers, by lower-case name. */
+  /**
+   * The headers. Names are lower-cased, as in `node:http`: read `headers['idempotency-key']`, because
+   * `headers['Idempotency-Key']` is always undefined.
+   */
   readonly headers: Readonly<Record<string, string>>;
   /** The body, decoded as UTF-8. */
   readonly body: string;
@@ -66,8 +69,19 @@ export interface HttpStubOptions<State = undefined> {
    * would carry over into the next run. The state survives a crash of the stub.
    */
   state?(this: void): State;
-  /** Handles a request synchronously. Returning nothing responds 200 with `{}`, which is also the default. */
-  handle?(this: void, request: StubRequest, state: State): StubResponse | void;
+  /**
+   * Handles a request synchronously. Returning nothing responds 200 with `{}`, which is also the default.
+   *
+   * `log(topic, fields)` logs an effect, which properties read with `logs(topic)`. The line also names the
+   * request, its sender and its injected fault. Check these lines rather than `state`, so that a failure
+   * shows the requests that caused it.
+   */
+  handle?(
+    this: void,
+    request: StubRequest,
+    state: State,
+    log: (topic: string, fields?: object) => void,
+  ): StubResponse | void;
   /** The faults that the default nemesis may inject, in its `service` family (default: none). */
   readonly faults?: readonly StubFault[];
   /** The ports to listen on (default 80 and 443). Each accepts both `http:` and `https:`. */
@@ -126,16 +140,17 @@ const verbSchema = z.strictObject({
  * import { httpStub, node, scenario, unique } from 'detcd';
  *
  * const pay = httpStub({
- *   state: () => ({ orders: [] as string[] }),
- *   handle({ data }, { orders }) {
- *     return { status: 201, body: { id: orders.push(data.order) } };
+ *   state: () => ({ charges: 0 }),
+ *   handle({ data }, state, log) {
+ *     log('charged', { order: data.order });
+ *     return { status: 201, body: { id: ++state.charges } };
  *   },
  *   faults: ['rateLimit', 'lostResponse'],
  * });
  *
  * export default scenario({
  *   machines: { shop: node('./shop.ts'), 'pay.example': pay },
- *   check: ({ services }) => unique(services['pay.example'].state.orders),
+ *   check: ({ logs }) => unique(logs('charged'), 'order'),
  * });
  */
 export function httpStub<State = undefined>(
@@ -216,7 +231,7 @@ class Stub<State> {
       const request = requestOf(wire, host, client);
       const { fault = null, delayMs: slowMs = defaultDelayMs } = this.armed.take() ?? {};
       const handled = fault !== 'rateLimit' && fault !== 'serverError';
-      const own = handled ? this.runHandler(request) : {};
+      const own = handled ? this.runHandler(host, request, fault) : {};
       const response = fault === 'lostResponse' ? null : wireOf((fault && faultResponses[fault]) ?? own);
       const status = response?.status ?? null;
       this.requests.push({ ...request, handled, status, fault });
@@ -246,8 +261,13 @@ class Stub<State> {
     host.post(release, delayMs * nsPerMs);
   }
 
-  private runHandler(request: StubRequest): StubResponse {
-    const response = this.handle?.(request, this.state) ?? {};
+  private runHandler(host: ProcessHost, request: StubRequest, fault: StubFault | null): StubResponse {
+    const origin = `(${request.method} ${request.path} from ${request.from}${fault ? `, ${fault}` : ''})`;
+    const log = (topic: string, fields?: object): void => {
+      const json = fields && JSON.stringify(fields);
+      host.log([topic, json, origin].filter((part) => part !== undefined).join(' '), { fields: json });
+    };
+    const response = this.handle?.(request, this.state, log) ?? {};
     // Reject a Promise explicitly, because `responseSchema` would accept it as an empty response.
     const schema = discardPromise(response)
       ? z.never('a response, because it is synchronous')
