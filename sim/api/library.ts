@@ -32,7 +32,7 @@ import {
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';
 
-export type { AsyncClient } from '../runtimes/node/async_client.ts';
+export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
 export { redis, type RedisOptions } from '../services/redis/service.ts';

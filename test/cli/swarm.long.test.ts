@@ -125,7 +125,7 @@ describe('detcd swarm', () => {
     writeFileSync(file, readFileSync(file, 'utf8').replace('facts.leaderTerms > 0', 'false'));
     const part = (number: number): CliResult => {
       const shard = ['--shard', `${number}/2`, '--out', 'parts', '--goal-runs', '3', '--jobs', '1'];
-      return swarm('./hopeless.mjs', '--seeds', '5', ...shard, '--duration', '1s');
+      return swarm('./hopeless.mjs', '--seeds', '5', ...shard, '--duration', '3s');
     };
     expect(part(1).code).toBe(0);
     expect(part(2).code).toBe(0);

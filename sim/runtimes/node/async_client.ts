@@ -1,6 +1,11 @@
 /** The API that an async workload gets. workload_client.ts implements it. */
 import type { Client, refused, RequestOptions, RequestResult } from '../../run/clients.ts';
 
+/** The global `AbortSignal`. It is looked up, so that detcd's types also compile without Node's or the DOM's. */
+export type OperationSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
+  ? Signal
+  : unknown;
+
 /**
  * The argument of the functions that a `nodeWorkload` module exports. Import it with `import type`, because
  * the module runs inside the simulation.
@@ -42,7 +47,7 @@ export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'r
    */
   readonly operation: <Value>(
     input: unknown,
-    perform: (signal: AbortSignal) => PromiseLike<Value>,
+    perform: (signal: OperationSignal) => PromiseLike<Value>,
     options?: RequestOptions,
   ) => Promise<RequestResult<Exclude<Value, symbol>>>;
   /**
