@@ -4,7 +4,12 @@ import { printError } from '../../core/serve/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
-import { describeControlRun, describeShrunkRun, loadCalls } from '../../sim/search/shrunk_steps.ts';
+import {
+  describeControlRun,
+  describeShrunkRun,
+  keptReasons,
+  loadCalls,
+} from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
@@ -107,12 +112,12 @@ function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
-  const { file, tried, accepted, exhausted, before, after, violation, withoutFaults } = shrunk;
+  const { file, tried, accepted, exhausted, kept, before, after, violation, withoutFaults } = shrunk;
   const { scenario, seed, options } = file.info;
   const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
   const left = describeShrunkRun(file, after);
   if (flags.json === true) {
-    const search = { tried, accepted, exhausted, wallMs: Math.round(wallMs) };
+    const search = { tried, accepted, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({
       ...search,
       before: sizes(before),
@@ -137,6 +142,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
     `  tried   ${plural(tried, 'run')} in ${(wallMs / 1000).toFixed(1)} s, ${grouped(accepted)} of them with the same violation`,
   );
   print(`  ${outcomeText(shrunk)}`);
+  for (const part of kept) print(wrapped(keptReasons[part], '  '));
   print('');
   for (const line of left.slice(0, linesShown)) print(`  ${line}`);
   if (left.length > linesShown)
@@ -150,7 +156,8 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
 }
 
 /** Describes why shrinking ended: nothing more could be removed, or the budget ran out. */
-function outcomeText({ exhausted, accepted }: ShrinkResult): string {
+function outcomeText({ exhausted, accepted, kept }: ShrinkResult): string {
+  if (exhausted && kept.length > 0) return `Nothing ${accepted === 0 ? '' : 'more '}can be removed safely.`;
   if (exhausted && accepted === 0)
     return 'The run was already minimal: removing any single part loses the violation.';
   if (exhausted) return 'Nothing more can be removed.';

@@ -1,6 +1,7 @@
 /** Runs a part of a client's workload, which is how the shrinker removes operations. */
 import type { KeptOperations } from '../trace/run_info.ts';
 import type { Script, ScriptWait } from '../world/script.ts';
+import type { RequestResult } from './clients.ts';
 
 /**
  * The key that every run writes at its end to check availability. Later operations are not part of the
@@ -8,7 +9,10 @@ import type { Script, ScriptWait } from '../world/script.ts';
  */
 export const finalKey = 'detcd-final';
 
-const refused = { status: 'fail', message: 'left out of this run', error: null } as const;
+/** The outcome of a removed operation of the default `Client`. */
+const refused: RequestResult = { status: 'refused' };
+/** The same for a service's own client. */
+const failed = { status: 'fail', message: 'left out of this run', error: null } as const;
 
 /**
  * After this many sleeps without an operation the script is probably polling, so its sleeps are no longer
@@ -62,7 +66,7 @@ export function* limitOperations(
   while (step !== null && step.done !== true) {
     const wait = step.value;
     const admission = isOperation(wait) ? limit.admit() : null;
-    let result: unknown = refused;
+    let result: unknown = wait.kind === 'operation' ? refused : failed;
     if (admission === 'ended') return;
     if (admission === null) result = wait.kind === 'sleep' && limit.skipsSleep() ? undefined : yield wait;
     else if (admission !== 'removed') {

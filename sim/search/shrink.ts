@@ -15,8 +15,9 @@
  *     parameters      try each fault's shrink candidates
  *     times           round the times (once, at the end)
  *
- * A violation that may be a lack of progress gets only the passes that leave time alone (recovery.ts). The
- * budget counts candidates, so the result is a function of the run and the budget.
+ * A violation that may be a lack of progress gets only the passes that leave time alone (recovery.ts). One
+ * that the scenario's own code reports loses operations only from the end (outcomes.ts). The budget counts
+ * candidates, so the result is a function of the run and the budget.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
@@ -37,8 +38,10 @@ import {
   type ShrinkCase,
   withLoad,
 } from './candidates.ts';
+import { mayDependOnOutcomes } from './outcomes.ts';
 import { isRepair, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
-import { shrinkInput } from './shrink_input.ts';
+import { shrinkInput, withSimplestInput } from './shrink_input.ts';
+import type { KeptPart } from './shrunk_steps.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 
@@ -68,6 +71,8 @@ export interface ShrinkResult {
   readonly accepted: number;
   /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
+  /** What the shrinker did not try to reduce, because the smaller run could fail without the bug. */
+  readonly kept: readonly KeptPart[];
 }
 
 /** Pairs are tried only in schedules up to this length, because their number grows quadratically. */
@@ -84,10 +89,16 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(base, original.file, original.violation, options);
   const before = search.current;
   const faults = faultsOf(request.scenario);
+  const kept = new Set<KeptPart>();
+  if (mayDependOnOutcomes(original.violation, original.file, request.scenario)) kept.add('earlierOperations');
   const exhausted = mayBeLackOfProgress(original.violation, request.scenario, before.durationMs)
-    ? shrinkKeepingTime(search, request, faults)
-    : shrinkEverything(search, passesFor(request, faults, layoutOf(request.scenario, request)));
+    ? shrinkKeepingTime(search, request, faults, kept)
+    : shrinkEverything(search, passesFor(request, faults, layoutOf(request.scenario, request)), kept);
   const { tried, accepted, current: after, violation } = search;
+  // Report only what the run still has.
+  const counts = activeClients(after).map((client) => keptOperations(search, client).length);
+  if (kept.has('operations') || counts.every((count) => count <= 1)) kept.delete('earlierOperations');
+  if (counts.every((count) => count === 0)) kept.delete('operations');
   const { info, trace } = search.file;
   if (runCandidate(base, after)?.info.digest !== info.digest)
     throw new ShrinkError(
@@ -97,7 +108,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const violations = [...new Set([violation, ...info.verdict.violations])];
   const file = { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
   const withoutFaults = after.faultSchedule.every(isAnnotation) ? [] : (search.controlOf(after) ?? []);
-  return { file, violation, withoutFaults, before, after, tried, accepted, exhausted };
+  return { file, violation, withoutFaults, before, after, tried, accepted, exhausted, kept: [...kept] };
 }
 
 function runFailing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
@@ -118,6 +129,8 @@ function runFailing(request: RunRequest, check: string | undefined): { file: Run
 interface Pass {
   readonly name: string;
   readonly run: (search: Search) => void;
+  /** The pass is skipped if this part must be kept. */
+  readonly reduces?: KeptPart;
 }
 
 function passesFor(
@@ -139,7 +152,7 @@ function passesFor(
     { name: 'waits', run: closeGaps },
     { name: 'operations', run: endClientsEarly },
     { name: 'time', run: shortenRun },
-    { name: 'operations', run: removeOperations },
+    { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
     { name: 'pairs', run: removeFaultPairs },
     { name: 'parameters', run: (search) => simplifyActions(search, faults) },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
@@ -154,8 +167,8 @@ function passesFor(
  * Runs all passes. Times are rounded last, because rounding may make them later. Returns false if the budget
  * ran out.
  */
-function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
-  if (!runPasses(search, passes)) return false;
+function shrinkEverything(search: Search, passes: readonly Pass[], kept: ReadonlySet<KeptPart>): boolean {
+  if (!runPasses(search, passes, kept)) return false;
   search.pass = 'times';
   roundTimes(search);
   return !search.over;
@@ -163,10 +176,16 @@ function shrinkEverything(search: Search, passes: readonly Pass[]): boolean {
 
 /**
  * Shrinks a run without changing its length, moving a fault or making one last longer. The workload is shrunk
- * last. Otherwise a run that fails from too little work could make a fault look unnecessary. Returns false if
- * the budget ran out.
+ * last. Otherwise a run that fails from too little work could make a fault look unnecessary. Adds the parts
+ * that it leaves alone to `kept`. Returns false if the budget ran out.
  */
-function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultRegistry): boolean {
+function shrinkKeepingTime(
+  search: Search,
+  request: RunRequest,
+  faults: FaultRegistry,
+  kept: Set<KeptPart>,
+): boolean {
+  kept.add('time');
   const repairs: EntryFilter = (entry) => isRepair(entry, faults, request.scenario);
   const isFault: EntryFilter = (entry) => !repairs(entry);
   const faultPasses: Pass[] = [
@@ -181,32 +200,38 @@ function shrinkKeepingTime(search: Search, request: RunRequest, faults: FaultReg
     },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
   ];
-  if (!runPasses(search, faultPasses)) return false;
+  if (!runPasses(search, faultPasses, kept)) return false;
   const { current } = search;
+  const holdsWithoutFaults = (from: ShrinkCase): boolean =>
+    search.controlOf(from)?.some((each) => violationKey(each) === search.target) === false;
   const idle = activeClients(current).reduce((from, client) => withLoad(from, client, []), current);
-  // Leave the workload alone if idle clients violate the property even without faults. A smaller workload
+  // Leave the operations alone if idle clients violate the property even without faults. A smaller workload
   // could then fail only because it does too little, whatever the bug is.
-  if (
-    idle === current ||
-    search.controlOf(idle)?.some((each) => violationKey(each) === search.target) !== false
-  )
-    return true;
-  return runPasses(search, [
-    { name: 'input', run: () => shrinkInput(search, request, false) },
-    { name: 'clients', run: removeClients },
-    { name: 'operations', run: endClientsEarly },
-    { name: 'operations', run: removeOperations },
-  ]);
+  if (idle === current || !holdsWithoutFaults(idle)) {
+    kept.add('operations').add('earlierOperations');
+    // The property may demand only the work that the input describes. It then holds for the simplest input.
+    const simplest = withSimplestInput(current, request);
+    if (simplest === null) return true;
+    if (!holdsWithoutFaults(simplest)) kept.add('input');
+  }
+  const workloadPasses: Pass[] = [
+    { name: 'input', run: () => shrinkInput(search, request, false), reduces: 'input' },
+    { name: 'clients', run: removeClients, reduces: 'operations' },
+    { name: 'operations', run: endClientsEarly, reduces: 'operations' },
+    { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
+  ];
+  return runPasses(search, workloadPasses, kept);
 }
 
 /**
  * Repeats the passes until a round makes no progress, because one pass can enable another. Returns false if
  * the budget ran out.
  */
-function runPasses(search: Search, passes: readonly Pass[]): boolean {
+function runPasses(search: Search, passes: readonly Pass[], kept: ReadonlySet<KeptPart>): boolean {
   for (let accepted = -1; accepted !== search.accepted;) {
     accepted = search.accepted;
-    for (const { name, run } of passes) {
+    for (const { name, run, reduces } of passes) {
+      if (reduces !== undefined && kept.has(reduces)) continue;
       search.pass = name;
       run(search);
       if (search.over) return false;

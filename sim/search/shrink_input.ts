@@ -28,6 +28,25 @@ export function shrinkInput(search: Search, request: RunRequest, movesFaults: bo
   }
 }
 
+/** An arbitrary may offer simpler values forever. */
+const depthMax = 1000;
+
+/** Returns the case with the simplest input, or null if it has no input or there is no simpler one. */
+export function withSimplestInput(from: ShrinkCase, request: RunRequest): ShrinkCase | null {
+  const { input: arbitrary } = request.scenario;
+  if (arbitrary === undefined) return null;
+  const root = rootStream(worldSeedOf(request));
+  // Start from the seed's value. A shrunk value no longer offers the candidates that were tried before it.
+  let input = DrawnInput.draw(arbitrary, root);
+  while (input.path.length < depthMax) {
+    const [simpler] = input.candidates();
+    if (simpler === undefined) break;
+    input = simpler;
+  }
+  const isSame = input.text === DrawnInput.draw(arbitrary, root, from.inputPath).text;
+  return isSame ? null : { ...from, inputPath: input.path };
+}
+
 function* casesFrom(
   current: ShrinkCase,
   input: DrawnInput,

@@ -46,6 +46,20 @@ export function describeControlRun({
   return `Without these faults, the run also fails: ${other?.id}: ${other?.message}`;
 }
 
+/** A part of a run that the shrinker may have to leave alone. */
+export type KeptPart = 'time' | 'operations' | 'earlierOperations' | 'input';
+
+/** Explains why the shrinker left each part alone. */
+export const keptReasons: Readonly<Record<KeptPart, string>> = {
+  time: "Kept the run's length, its machines and the times of its faults: with less time to recover, a correct system could fail too.",
+  operations:
+    'Kept the operations: the property also fails with idle clients and no faults, so with fewer operations a correct system could fail too.',
+  earlierOperations:
+    "Kept the operations before each client's last one: a removed operation looks refused, which the workload or the property may not expect.",
+  input:
+    'Kept the input: the property also fails with the simplest input and no faults, so with a smaller input a correct system could fail too.',
+};
+
 interface LoadCall {
   readonly atNs: number;
   readonly client: string;

@@ -1,0 +1,38 @@
+/**
+ * When the shrinker must not invent the outcome of an operation.
+ *
+ * The workload is told that a removed operation was refused. A history checker is not misled, because the
+ * operation is not in the history. But the scenario's own code may not expect a refusal:
+ *
+ *     original     write 5 (lost), read, assert that it is 5     fails only if the write is lost
+ *     no write     (refused),      read, assert that it is 5     fails for a correct store, too
+ *
+ * So if such code may have reported the violation, operations are removed only from the end.
+ */
+import { noFailure } from '../run/process.ts';
+import { checkId } from '../run/reads.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { Violation } from '../trace/violation.ts';
+
+/** Whether the violation may depend on what the workload was told about its operations. */
+export function mayDependOnOutcomes(
+  { id, messageId, fields, evidence, operations }: Violation,
+  { info: { lanes, activity }, trace }: RunFile,
+  { mustEarnPass, model }: CompleteScenario,
+): boolean {
+  if (id === noFailure.id)
+    return lanes.some(({ kind, name }) => kind === 'client' && name === fields['machine']);
+  // The workloads of built-in scenarios expect any operation to fail.
+  if (mustEarnPass !== true) return false;
+  const readsNotes = (reader: string): boolean =>
+    activity?.reads.some((each) => each.property === reader && each.source === 'notes' && !each.isEmpty) ===
+    true;
+  // A duplicate in a service's own records is real, whatever the workload believed.
+  if (messageId === 'scenario/duplicate')
+    return readsNotes(id) || evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client');
+  if (id === checkId || /^(?:always|eventually|workload)\//.test(id)) return true;
+  if (model !== undefined && operations.length > 0) return false;
+  // `check` can return reports with any id.
+  return readsNotes(checkId);
+}
