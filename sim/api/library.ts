@@ -179,7 +179,8 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   return resultOf(file, request, { steps: describeShrunkRun(file, after), exhausted });
 }
 
-const { test: jestTest } = globalThis as {
+const { test: jestTest, expect: jestExpect } = globalThis as {
+  expect?: { getState?(): { readonly currentTestName?: string } };
   test?: (name: string, body: () => unknown, timeoutMs: number) => void;
 };
 
@@ -195,8 +196,12 @@ const { test: jestTest } = globalThis as {
 export const simTest: SimTest = simTestOf(jestTest === undefined ? 'node' : 'jest', (name, timeout, body) => {
   if (process.env['VITEST'] !== undefined)
     throw new UsageError("under vitest, import simTest from 'detcd/vitest'");
-  if (jestTest !== undefined) jestTest(name, () => body(), timeout);
-  else void process.getBuiltinModule('node:test').test(name, { timeout }, () => body());
+  if (jestTest !== undefined)
+    jestTest(name, () => body(undefined, jestExpect?.getState?.().currentTestName), timeout);
+  else
+    void process
+      .getBuiltinModule('node:test')
+      .test(name, { timeout }, ({ fullName }) => body(undefined, fullName));
 });
 
 type ResolvedScenario = Pick<RunRequest, 'scenario' | 'source'>;

@@ -4,18 +4,24 @@
  *
  * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the
  * faults are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed
- * either, the test prints a warning.
+ * either, or the nemesis's options now rule them out, the test prints a warning.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { printError } from '../../core/serve/host/printing.ts';
 import { checkInput, UsageError } from '../base/input.ts';
+import type { Lane } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
+import { referencesIn } from '../faults/fields.ts';
+import { FaultRegistry } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
-import { type RunRequest, runScenario } from '../run/run.ts';
+import { familyOf, isFault } from '../run/fault_counts.ts';
+import { injectsFaults, type RunRequest, runScenario } from '../run/run.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
 import type { RunInfo } from '../trace/run_info.ts';
+import { defaultLinks } from '../world/network.ts';
 
 /** A run that failed. */
 export interface Regression {
@@ -25,7 +31,10 @@ export interface Regression {
   readonly faults: readonly ScheduledFault[];
 }
 
-/** The failed runs by test name. A run that threw or had no faults is stored as only its seed. */
+/**
+ * The failed runs by test name, which includes the names of the test's suites. A run that threw or had no
+ * faults is stored as only its seed.
+ */
 export type Corpus = Readonly<Record<string, readonly (string | Regression)[]>>;
 
 const seedSchema = z.string().regex(/^\d+$/, 'a string of digits');
@@ -58,6 +67,11 @@ export function readCorpus(path: string): Corpus {
   return checkInput(corpusSchema, value, path) as Corpus;
 }
 
+/** Returns the entries of a test. Its name may be that of an inherited property, such as `constructor`. */
+export function entriesOf(corpus: Corpus, test: string): Corpus[string] {
+  return (Object.hasOwn(corpus, test) ? corpus[test] : undefined) ?? [];
+}
+
 /** Returns the seed of an entry in a corpus. */
 export function seedOf(entry: string | Regression): string {
   return typeof entry === 'string' ? entry : entry.seed;
@@ -66,7 +80,7 @@ export function seedOf(entry: string | Regression): string {
 /** Stores a failed run of a test, unless its seed is stored already. `info` is undefined if the run threw. */
 export function saveRegression(path: string, test: string, seed: string, info: RunInfo | undefined): void {
   const corpus = readCorpus(path);
-  const known = corpus[test] ?? [];
+  const known = entriesOf(corpus, test);
   if (known.some((entry) => seedOf(entry) === seed)) return;
   const faults = info === undefined ? [] : faultsOf(info);
   const entry =
@@ -101,6 +115,28 @@ function missingFrom(info: RunInfo, { faults }: Regression): ScheduledFault[] {
   return faults.filter((fault) => !injected.has(dataText(fault)));
 }
 
+/** Whether the scenario's nemesis is configured never to inject this fault. What a script can do is unknown. */
+function isRuledOut(fault: ScheduledFault, scenario: CompleteScenario, lanes: readonly Lane[]): boolean {
+  const { nemesis = {} } = scenario;
+  const registry = new FaultRegistry(Object.values(scenario.machines));
+  const type = registry.find(fault);
+  if (type === undefined || !isFault(fault, registry, { ...defaultLinks, ...scenario.links })) return false;
+  if (typeof nemesis === 'function') return !injectsFaults(scenario);
+  const { faults, machines, exempt = [] } = nemesis;
+  if (faults?.some((family) => family === familyOf(fault)) === false) return true;
+  const isTarget = ({ name, group = name, kind }: Lane): boolean => {
+    const isIn = (names: readonly string[]): boolean => names.includes(name) || names.includes(group);
+    return !isIn(exempt) && (machines === undefined ? kind !== 'client' : isIn(machines));
+  };
+  // This kind changes the links of all machines.
+  if (fault.kind === 'links') return lanes.slice(1).some((lane) => lane.kind !== 'client' && !isTarget(lane));
+  // One target is enough, because a partition also names the machines on the other side.
+  const named = referencesIn(type.fields, fault).flatMap(({ target, number }) =>
+    target === 'client' ? [] : (lanes[number] ?? []),
+  );
+  return named.length > 0 && !named.some(isTarget);
+}
+
 /** How to run a stored regression now. */
 export interface RegressionPlan {
   readonly request: RunRequest;
@@ -127,7 +163,8 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
     );
     return { request, stale };
   }
-  if (missingFrom(drawn, stored).length === 0) return { request, stale: null };
+  const undrawn = missingFrom(drawn, stored);
+  if (undrawn.length === 0) return { request, stale: null };
   const replay = { ...request, faultSchedule: stored.faults };
   const replayed = tryRun(replay);
   if (replayed instanceof UsageError)
@@ -135,6 +172,15 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
       request,
       stale: msg('regression/invalid-fault', 'one is invalid: {reason}', { reason: replayed.message }),
     };
+  // Only now, because the replay has validated the faults.
+  const ruledOut = undrawn.find((fault) => isRuledOut(fault, request.scenario, drawn.lanes));
+  if (ruledOut !== undefined) {
+    const fields = { kind: ruledOut.kind, atNs: ruledOut.atNs };
+    return {
+      request,
+      stale: msg('regression/ruled-out', '`nemesis` now rules out the {kind} at {atNs}', fields),
+    };
+  }
   if (replayed instanceof Error || !replayed.verdict.passed) return { request: replay, stale: null };
   const missing = missingFrom(replayed, stored);
   const [first] = missing;
@@ -164,7 +210,7 @@ export function withStoredFaults(
   test: string,
   corpus: Corpus,
 ): RunRequest {
-  const stored = corpus[test]?.find((entry) => seedOf(entry) === request.seed);
+  const stored = entriesOf(corpus, test).find((entry) => seedOf(entry) === request.seed);
   if (stored === undefined || typeof stored === 'string') return request;
   const plan = planRegression(request, stored);
   if (plan.stale !== null)

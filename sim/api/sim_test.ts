@@ -25,7 +25,14 @@ import { plural } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
-import { corpusPath, readCorpus, saveRegression, seedOf, withStoredFaults } from './regressions.ts';
+import {
+  corpusPath,
+  entriesOf,
+  readCorpus,
+  saveRegression,
+  seedOf,
+  withStoredFaults,
+} from './regressions.ts';
 import { claimDirectory, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { callerOf } from './user_code.ts';
@@ -117,9 +124,14 @@ const commandOf = {
 export type RunnerName = keyof typeof commandOf;
 
 /**
- * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path.
+ * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path,
+ * and the test's name with those of its suites.
  */
-export type Declare = (name: string, timeoutMs: number, body: (testPath?: string) => Promise<void>) => void;
+export type Declare = (
+  name: string,
+  timeoutMs: number,
+  body: (testPath?: string, fullName?: string) => Promise<void>,
+) => void;
 
 /** The longest that a timer can wait. */
 const neverMs = 2 ** 31 - 1;
@@ -134,13 +146,16 @@ export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
         : checkInput(scenarioSchema, given, subject);
     const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
     const { frame, file } = callerOf(simTest);
-    declare(name, isDebugging() ? neverMs : Math.min(timeoutMs, neverMs), (testPath = file) =>
-      runSimTest(name, options, scenario, testPath, runner).catch((error: unknown) => {
-        // Make the runner point at the user's test instead of this file.
-        if (error instanceof SimTestError || error instanceof UsageError)
-          error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
-        throw error;
-      }),
+    declare(
+      name,
+      isDebugging() ? neverMs : Math.min(timeoutMs, neverMs),
+      (testPath = file, fullName = name) =>
+        runSimTest(name, options, scenario, testPath, runner, fullName).catch((error: unknown) => {
+          // Make the runner point at the user's test instead of this file.
+          if (error instanceof SimTestError || error instanceof UsageError)
+            error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+          throw error;
+        }),
     );
   };
 }
@@ -152,11 +167,12 @@ export async function runSimTest(
   given: object,
   testPath: string,
   runner: RunnerName = 'vitest',
+  fullName = name,
 ): Promise<void> {
   const scenario = completeScenario(given, options.file ?? testPath);
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
-  const known = (corpus[name] ?? []).map(seedOf);
+  const known = entriesOf(corpus, fullName).map(seedOf);
   const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
   const seeds = seedsFor(options, known);
   if (seeds.length === 0) {
@@ -167,11 +183,11 @@ export async function runSimTest(
   const results: SwarmResult[] = [];
   const runSeed = seedRunner();
   for (const seed of seeds) {
-    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, name, corpus);
+    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, fullName, corpus);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options)) return;
-      saveRegression(corpusFile, name, seed, file?.info);
+      saveRegression(corpusFile, fullName, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
@@ -180,6 +196,10 @@ export async function runSimTest(
           ? explainFailure(request, file, options, directoryFor(testPath, name, seed))
           : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
+      if (request.faultSchedule !== undefined)
+        lines.push(
+          `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
+        );
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null && request.faultSchedule === undefined)

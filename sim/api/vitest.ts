@@ -17,5 +17,9 @@ export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
 export const simTest: SimTest = simTestOf('vitest', (name, timeout, body) =>
-  it(name, { timeout }, ({ task }) => body(task.file.filepath)),
+  it(name, { timeout }, ({ task }) => {
+    const names = [name];
+    for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
+    return body(task.file.filepath, names.join(' > '));
+  }),
 );

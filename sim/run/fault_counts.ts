@@ -39,7 +39,8 @@ export function countFaultFamilies(
   return counts;
 }
 
-function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
+/** Whether a schedule entry breaks something. `links` has the parameters without faults. */
+export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
   const differsFrom = (usual: object): boolean =>
     Object.entries(usual).some(([key, value]) => Reflect.get(fault, key) !== value);
   // These two kinds set parameters, and heal by setting the usual ones.
@@ -49,7 +50,8 @@ function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkPara
   return !isAnnotation(fault) && !registry.isRepair(fault) && fault.kind !== 'atlas';
 }
 
-function familyOf(fault: ScheduledFault): string {
+/** Returns the family of a fault that is not a repair. */
+export function familyOf(fault: ScheduledFault): string {
   if (fault.kind === 'diskFaults' && 'fullAtBytes' in fault.faults) return 'fullDisk';
   return Object.entries(kindsOf).find(([, kinds]) => kinds.includes(fault.kind))?.[0] ?? 'service';
 }

@@ -111,7 +111,7 @@ const noFaultPhase: CheckReport = {
 };
 
 /** A script without a parameter cannot inject anything. */
-function injectsFaults({ nemesis = {} }: CompleteScenario): boolean {
+export function injectsFaults({ nemesis = {} }: CompleteScenario): boolean {
   return (typeof nemesis === 'function' ? nemesis.length : nemesis.faults?.length) !== 0;
 }
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
 import { callback, type Scenario } from '../../sim/api/library.ts';
 import { corpusPath, planRegression, readCorpus, type Regression } from '../../sim/api/regressions.ts';
-import { runSimTest } from '../../sim/api/sim_test.ts';
+import { runSimTest, simTestOf } from '../../sim/api/sim_test.ts';
 
 /** With the bug, a restart of the second machine fails the check. */
 function service({
@@ -71,4 +71,43 @@ it('a regression whose faults no longer apply says so', async () => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   await runTest(renamed, 0);
   expect(write).toHaveBeenCalledWith(expect.stringContaining('the stored faults of seed 1 no longer apply'));
+});
+
+it('a failure from stored faults names their file', async () => {
+  await storeFailure();
+  await expect(runTest(service({ victim: 3 }), 0)).rejects.toThrow(/store\.seeds\.json.*delete the entry/);
+});
+
+it.each<[NonNullable<Scenario['nemesis']>, boolean]>([
+  [{ exempt: ['store'] }, true],
+  [{ exempt: ['store-2'] }, true],
+  [{ machines: ['store-1'] }, true],
+  [{ faults: ['pause'] }, true],
+  [{ faults: [] }, true],
+  [function* () {}, true],
+  [{ faults: ['kill'], exempt: ['store-1'] }, false],
+  [{ machines: ['store'] }, false],
+])('the nemesis %j rules out a stored kill: %s', async (nemesis, isRuledOut) => {
+  const stored = await storeFailure();
+  const { stale, request } = planFor(stored, { ...service({ hasBug: false }), nemesis });
+  expect(stale?.messageId).toBe(isRuledOut ? 'regression/ruled-out' : undefined);
+  expect(request.faultSchedule).toEqual(isRuledOut ? undefined : stored.faults);
+});
+
+it('tests with one name in different suites do not share an entry', async () => {
+  const runIn = (suite: string, given: Scenario): Promise<void> =>
+    new Promise((resolve) => {
+      const simTest = simTestOf('vitest', (name, _, body) => resolve(body(testPath(), `${suite} > ${name}`)));
+      simTest('works', { seeds: 1 }, given);
+    });
+  await expect(runIn('a', service())).rejects.toThrow('scenario/check');
+  await runIn('b', service({ victim: 3 }));
+  expect(Object.keys(readCorpus(corpusPath(testPath())))).toEqual(['a > works']);
+});
+
+it('a test may be named like an inherited property', async () => {
+  await expect(runSimTest('constructor', { seeds: 1 }, service(), testPath())).rejects.toThrow(
+    'scenario/check',
+  );
+  expect(Object.keys(readCorpus(corpusPath(testPath())))).toEqual(['constructor']);
 });
