@@ -4,7 +4,8 @@
  *
  * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the
  * faults are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed
- * either, or the nemesis's options now rule them out, the test prints a warning.
+ * either, or the nemesis's options now rule them out, the test prints a warning. It also warns if the seed
+ * draws another `input`, which cannot be replayed.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -29,11 +30,13 @@ export interface Regression {
   /** The run's machines and clients, in the order in which its faults number them. */
   readonly machines: readonly string[];
   readonly faults: readonly ScheduledFault[];
+  /** The text of the input that the seed drew, if the scenario has an `input`. */
+  readonly input?: string;
 }
 
 /**
- * The failed runs by test name, which includes the names of the test's suites. A run that threw or had no
- * faults is stored as only its seed.
+ * The failed runs by test name, which includes the names of the test's suites. A run that threw, or had
+ * neither faults nor an input, is stored as only its seed.
  */
 export type Corpus = Readonly<Record<string, readonly (string | Regression)[]>>;
 
@@ -43,6 +46,7 @@ const regressionSchema = z.strictObject({
   machines: z.array(z.string()),
   // The run validates the rest, because its services define the kinds of fault.
   faults: z.array(z.looseObject({ atNs: z.number(), kind: z.string() })),
+  input: z.string().optional(),
 });
 const corpusSchema = z.record(
   z.string(),
@@ -84,7 +88,9 @@ export function saveRegression(path: string, test: string, seed: string, info: R
   if (known.some((entry) => seedOf(entry) === seed)) return;
   const faults = info === undefined ? [] : faultsOf(info);
   const entry =
-    info === undefined || faults.length === 0 ? seed : { seed, machines: machinesOf(info), faults };
+    info === undefined || (faults.length === 0 && info.input === undefined)
+      ? seed
+      : { seed, machines: machinesOf(info), faults, ...(info.input !== undefined && { input: info.input }) };
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, `${formatJson({ ...corpus, [test]: [...known, entry] }, '')}\n`);
 }
@@ -93,6 +99,7 @@ export function saveRegression(path: string, test: string, seed: string, info: R
 function formatJson(value: unknown, indent: string): string {
   const isFault = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
   if (typeof value !== 'object' || value === null || isFault) return JSON.stringify(value);
+  if (Array.isArray(value) && value.length === 0) return '[]';
   const inner = `${indent}  `;
   const isList = Array.isArray(value);
   const lines = Object.entries(value).map(
@@ -142,6 +149,8 @@ export interface RegressionPlan {
   readonly request: RunRequest;
   /** Why the stored faults no longer apply. Null if they do. */
   readonly stale: StructuredMessage | null;
+  /** The text of the input that the seed draws now, if that is not the stored one. */
+  readonly otherInput?: string;
 }
 
 /**
@@ -153,8 +162,15 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
   const drawn = tryRun(request);
   // The test will run `request` again, and report the error or the violation.
   if (drawn instanceof Error || !drawn.verdict.passed) return { request, stale: null };
+  const plan = planFaults(request, stored, drawn);
+  const { input = 'no input' } = drawn;
+  return stored.input === undefined || stored.input === input ? plan : { ...plan, otherInput: input };
+}
+
+/** `drawn` is the passing run of `request`. */
+function planFaults(request: RunRequest, stored: Regression, drawn: RunInfo): RegressionPlan {
   const machines = machinesOf(drawn);
-  if (stored.machines.some((name, at) => machines[at] !== name)) {
+  if (stored.faults.length > 0 && stored.machines.some((name, at) => machines[at] !== name)) {
     const fields = { stored: stored.machines, machines };
     const stale = msg(
       'regression/other-machines',
@@ -202,7 +218,7 @@ function tryRun(request: RunRequest): RunInfo | Error {
 }
 
 /**
- * Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply.
+ * Returns the request for a seed of a test, and warns if its stored faults or input no longer apply.
  */
 export function withStoredFaults(
   request: RunRequest,
@@ -213,9 +229,13 @@ export function withStoredFaults(
   const stored = entriesOf(corpus, test).find((entry) => seedOf(entry) === request.seed);
   if (stored === undefined || typeof stored === 'string') return request;
   const plan = planRegression(request, stored);
-  if (plan.stale !== null)
+  const warn = (problem: string): void =>
     printError(
-      `simTest('${test}'): the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
+      `simTest('${test}'): ${problem}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
     );
+  if (plan.stale !== null)
+    warn(`the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}`);
+  if (plan.otherInput !== undefined)
+    warn(`seed ${stored.seed} failed with the input ${stored.input}, but now draws ${plan.otherInput}`);
   return plan.request;
 }

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
 import { callback, type Scenario } from '../../sim/api/library.ts';
@@ -110,4 +111,20 @@ it('a test may be named like an inherited property', async () => {
     'scenario/check',
   );
   expect(Object.keys(readCorpus(corpusPath(testPath())))).toEqual(['constructor']);
+});
+
+it('a regression whose seed draws another input says so', async () => {
+  const drawing = (value: number, hasBug = false): Scenario => ({
+    ...service(),
+    nemesis: { faults: [] },
+    input: fc.constant(value),
+    check: ({ input }) => !hasBug || input !== 3,
+  });
+  await expect(runTest(drawing(3, true), 1)).rejects.toThrow('scenario/check');
+  const stored = readCorpus(corpusPath(testPath()))['restarts']?.[0] as Regression;
+  expect(stored).toMatchObject({ input: '3', faults: [] });
+  expect(planFor(stored, drawing(3)).otherInput).toBeUndefined();
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  await runTest(drawing(4), 0);
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('the input 3, but now draws 4'));
 });
