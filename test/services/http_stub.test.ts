@@ -38,6 +38,16 @@ const careless = (faults: readonly StubFault[]) =>
     check: ({ services }) => unique(services.pay.state.charged),
   });
 
+it('a `state` that throws is a usage error that names the stub', () => {
+  const api = httpStub({ state: () => JSON.parse('{') as unknown });
+  expect(() => run({ machines: { api } })).toThrow(
+    expect.objectContaining({
+      name: 'UsageError',
+      message: expect.stringContaining('machines.api: `state`'),
+    }),
+  );
+});
+
 describe('a Node program', () => {
   it('reaches a stub with fetch, http and https, even if the stub is listed after it', () => {
     const app = `import http from 'node:http'; import https from 'node:https'; import { text } from 'node:stream/consumers';

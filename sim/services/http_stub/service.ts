@@ -9,7 +9,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput, plainFunction, wholeNumber } from '../../base/input.ts';
 import { aDuration, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import { discardPromise, type ProcessHost } from '../../run/process.ts';
+import { discardPromise, type ProcessHost, ScenarioCodeError } from '../../run/process.ts';
 import type { Service } from '../../run/service.ts';
 import { ArmedFaults, defaultDelayMs, defineStubFault, type StubFault, stubFaults } from './faults.ts';
 import { type Exchange, serveConnection } from './server.ts';
@@ -206,7 +206,13 @@ class Stub<State> {
   constructor(name: string, machine: number, { state, handle }: HttpStubOptions<State>) {
     this.name = name;
     this.handle = handle;
-    this.state = state?.() as State;
+    try {
+      this.state = state?.() as State;
+    } catch (error) {
+      throw Object.assign(new ScenarioCodeError(`machines.${name}: \`state\` threw ${String(error)}`), {
+        cause: error,
+      });
+    }
     this.armed = new ArmedFaults(machine);
   }
 
