@@ -35,6 +35,8 @@ import {
 } from './regressions.ts';
 import { claimDirectory, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
+import { loadScenario } from './scenario_file.ts';
+import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
 
 /** Options of `simTest`. */
@@ -45,7 +47,12 @@ export interface SimTestOptions extends RunOverrides {
   readonly from?: number;
   /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10). */
   readonly goals?: boolean;
-  /** The scenario's file, if it has one. A failure then also prints a `detcd run` command. */
+  /**
+   * The file whose default export is the scenario, relative to the working directory or else to the test. The
+   * test then loads it as the CLI does, with fresh module state for each run and each boot of a `callback`
+   * program, and a failure also prints a `detcd run` command. The test fails with UsageError if its scenario
+   * is a modified copy. Jest cannot load the file again, so there it only adds the command.
+   */
   readonly file?: string;
   /** The wall-time limit for the whole test (default: 10 s per seed, plus 100 s). */
   readonly timeoutMs?: number;
@@ -92,6 +99,9 @@ const goalSeedsMin = 10;
  * never succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws
  * UsageError if an option or the scenario is invalid.
  *
+ * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
+ * survives their crashes, which can hide a bug. Declare a program's state inside its function.
+ *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
  *
@@ -136,7 +146,7 @@ export type Declare = (
 /** The longest that a timer can wait. */
 const neverMs = 2 ** 31 - 1;
 
-export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
+export function simTestOf(runner: RunnerName, declare: Declare, importModule?: ImportModule): SimTest {
   return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
@@ -146,17 +156,19 @@ export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
         : checkInput(scenarioSchema, given, subject);
     const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
     const { frame, file } = callerOf(simTest);
-    declare(
-      name,
-      isDebugging() ? neverMs : Math.min(timeoutMs, neverMs),
-      (testPath = file, fullName = name) =>
-        runSimTest(name, options, scenario, testPath, runner, fullName).catch((error: unknown) => {
-          // Make the runner point at the user's test instead of this file.
-          if (error instanceof SimTestError || error instanceof UsageError)
-            error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
-          throw error;
-        }),
-    );
+    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
+    declare(name, limitMs, async (testPath = file, fullName = name) => {
+      try {
+        if (options.file !== undefined && runner !== 'jest')
+          await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
+        await runSimTest(name, options, scenario, testPath, runner, fullName);
+      } catch (error) {
+        // Make the runner point at the user's test instead of this file.
+        if (error instanceof SimTestError || error instanceof UsageError)
+          error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+        throw error;
+      }
+    });
   };
 }
 
@@ -169,7 +181,12 @@ export async function runSimTest(
   runner: RunnerName = 'vitest',
   fullName = name,
 ): Promise<void> {
-  const scenario = completeScenario(given, options.file ?? testPath);
+  const scenarioFile = options.file === undefined ? undefined : findScenarioFile(options.file, testPath);
+  // Jest's `require` cannot load ES modules, which a reload needs.
+  const scenario =
+    scenarioFile === undefined || runner === 'jest'
+      ? completeScenario(given, scenarioFile ?? testPath)
+      : loadScenario(scenarioFile).scenario;
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
   const known = entriesOf(corpus, fullName).map(seedOf);
@@ -201,7 +218,7 @@ export async function runSimTest(
           `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
         );
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
-      const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
+      const named = scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null && request.faultSchedule === undefined)
         lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
       throw new SimTestError(lines.join('\n'));

@@ -2,7 +2,7 @@
  * `detcd/vitest`: runs scenarios as vitest tests. Only this file imports vitest, so it is an optional
  * dependency.
  */
-import { it } from 'vitest';
+import { it, vi } from 'vitest';
 import { type SimTest, simTestOf } from './sim_test.ts';
 
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
@@ -16,10 +16,13 @@ export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
  *
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
-export const simTest: SimTest = simTestOf('vitest', (name, timeout, body) =>
-  it(name, { timeout }, ({ task }) => {
-    const names = [name];
-    for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
-    return body(task.file.filepath, names.join(' > '));
-  }),
+export const simTest: SimTest = simTestOf(
+  'vitest',
+  (name, timeout, body) =>
+    it(name, { timeout }, ({ task }) => {
+      const names = [name];
+      for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
+      return body(task.file.filepath, names.join(' > '));
+    }),
+  (path) => vi.importActual(path),
 );

@@ -1,4 +1,5 @@
 /** No state passes from one machine, boot or run to the next, or else the report says so. */
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -110,4 +111,25 @@ it('a swarm does not blame the program for a failure that does not recur in a ne
     { passed: true },
     { failures: [{ id: 'run/deterministic', details: [{ messageId: 'run/state-outside-program' }] }] },
   ]);
+});
+
+it.each([
+  ['detcd/vitest', ['node_modules/vitest/vitest.mjs', 'run']],
+  ['detcd', ['--test', 'a.test.mjs']],
+])('simTest of %s loads its `file` with fresh module state, and rejects a modified copy', (from, args) => {
+  const folder = project({
+    'shared.mjs': sharedMap.replace('<string, string>', ''),
+    'a.test.mjs': `import { simTest } from '${from}';
+      import shared from './shared.mjs';
+      const options = { seeds: 1, durationMs: 3000, shrinkAttempts: 0, file: './shared.mjs' };
+      simTest('unchanged', options, shared);
+      simTest('modified', { ...shared, ...options, check: () => true });`,
+  });
+  const { stdout, stderr } = spawnSync(process.execPath, args, {
+    cwd: folder,
+    encoding: 'utf8',
+    env: { ...process.env, VITEST: undefined },
+  });
+  expect(stdout + stderr).toContain('shared seed 1: history/linearizability');
+  expect(stdout + stderr).toContain("the test's `check` is not that of the default export");
 });

@@ -113,6 +113,10 @@ const optionsSchema = z
 /**
  * Runs a synchronous program on several machines. Throws UsageError for an invalid option.
  *
+ * Declare the program's state inside its function. Each boot gets fresh module variables only if the scenario
+ * is loaded from a file: by the CLI, or by `simTest` with `file`. Otherwise all machines share an outer
+ * variable and no crash clears it, so a program that loses data can pass.
+ *
  * @example
  * import { callback, scenario } from 'detcd';
  *
