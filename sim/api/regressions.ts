@@ -97,8 +97,8 @@ export function saveRegression(path: string, test: string, seed: string, info: R
 
 /** Indents JSON, but keeps each fault on one line, so that the file stays readable in a review. */
 function formatJson(value: unknown, indent: string): string {
-  const isFault = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
-  if (typeof value !== 'object' || value === null || isFault) return JSON.stringify(value);
+  const isOneLine = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
+  if (typeof value !== 'object' || value === null || isOneLine) return JSON.stringify(value);
   if (Array.isArray(value) && value.length === 0) return '[]';
   const inner = `${indent}  `;
   const isList = Array.isArray(value);

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import { constant } from 'fast-check';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
 import { callback, type Scenario } from '../../sim/api/library.ts';
@@ -117,7 +117,7 @@ it('a regression whose seed draws another input says so', async () => {
   const drawing = (value: number, hasBug = false): Scenario => ({
     ...service(),
     nemesis: { faults: [] },
-    input: fc.constant(value),
+    input: constant(value),
     check: ({ input }) => !hasBug || input !== 3,
   });
   await expect(runTest(drawing(3, true), 1)).rejects.toThrow('scenario/check');
