@@ -4,18 +4,25 @@
  *
  * A seed alone is a weak regression test: after an edit to the scenario it may draw other faults. So the
  * faults are stored with it, and are replayed if the seed no longer draws them. If they cannot be replayed
- * either, the test prints a warning.
+ * either, or the nemesis's options now rule them out, the test prints a warning. It also warns if the seed
+ * draws another `input`, which cannot be replayed.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { printError } from '../../core/serve/host/printing.ts';
 import { checkInput, UsageError } from '../base/input.ts';
+import type { Lane } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
+import { referencesIn } from '../faults/fields.ts';
+import { FaultRegistry } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
-import { type RunRequest, runScenario } from '../run/run.ts';
+import { familyOf, isFault } from '../run/fault_counts.ts';
+import { injectsFaults, type RunRequest, runScenario } from '../run/run.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
 import type { RunInfo } from '../trace/run_info.ts';
+import { defaultLinks } from '../world/network.ts';
 
 /** A run that failed. */
 export interface Regression {
@@ -23,9 +30,14 @@ export interface Regression {
   /** The run's machines and clients, in the order in which its faults number them. */
   readonly machines: readonly string[];
   readonly faults: readonly ScheduledFault[];
+  /** The text of the input that the seed drew, if the scenario has an `input`. */
+  readonly input?: string;
 }
 
-/** The failed runs by test name. A run that threw or had no faults is stored as only its seed. */
+/**
+ * The failed runs by test name, which includes the names of the test's suites. A run that threw, or had
+ * neither faults nor an input, is stored as only its seed.
+ */
 export type Corpus = Readonly<Record<string, readonly (string | Regression)[]>>;
 
 const seedSchema = z.string().regex(/^\d+$/, 'a string of digits');
@@ -34,6 +46,7 @@ const regressionSchema = z.strictObject({
   machines: z.array(z.string()),
   // The run validates the rest, because its services define the kinds of fault.
   faults: z.array(z.looseObject({ atNs: z.number(), kind: z.string() })),
+  input: z.string().optional(),
 });
 const corpusSchema = z.record(
   z.string(),
@@ -58,6 +71,11 @@ export function readCorpus(path: string): Corpus {
   return checkInput(corpusSchema, value, path) as Corpus;
 }
 
+/** Returns the entries of a test. Its name may be that of an inherited property, such as `constructor`. */
+export function entriesOf(corpus: Corpus, test: string): Corpus[string] {
+  return (Object.hasOwn(corpus, test) ? corpus[test] : undefined) ?? [];
+}
+
 /** Returns the seed of an entry in a corpus. */
 export function seedOf(entry: string | Regression): string {
   return typeof entry === 'string' ? entry : entry.seed;
@@ -66,19 +84,22 @@ export function seedOf(entry: string | Regression): string {
 /** Stores a failed run of a test, unless its seed is stored already. `info` is undefined if the run threw. */
 export function saveRegression(path: string, test: string, seed: string, info: RunInfo | undefined): void {
   const corpus = readCorpus(path);
-  const known = corpus[test] ?? [];
+  const known = entriesOf(corpus, test);
   if (known.some((entry) => seedOf(entry) === seed)) return;
   const faults = info === undefined ? [] : faultsOf(info);
   const entry =
-    info === undefined || faults.length === 0 ? seed : { seed, machines: machinesOf(info), faults };
+    info === undefined || (faults.length === 0 && info.input === undefined)
+      ? seed
+      : { seed, machines: machinesOf(info), faults, ...(info.input !== undefined && { input: info.input }) };
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, `${formatJson({ ...corpus, [test]: [...known, entry] }, '')}\n`);
 }
 
 /** Indents JSON, but keeps each fault on one line, so that the file stays readable in a review. */
 function formatJson(value: unknown, indent: string): string {
-  const isFault = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
-  if (typeof value !== 'object' || value === null || isFault) return JSON.stringify(value);
+  const isOneLine = typeof value === 'object' && value !== null && 'atNs' in value && 'kind' in value;
+  if (typeof value !== 'object' || value === null || isOneLine) return JSON.stringify(value);
+  if (Array.isArray(value) && value.length === 0) return '[]';
   const inner = `${indent}  `;
   const isList = Array.isArray(value);
   const lines = Object.entries(value).map(
@@ -101,11 +122,35 @@ function missingFrom(info: RunInfo, { faults }: Regression): ScheduledFault[] {
   return faults.filter((fault) => !injected.has(dataText(fault)));
 }
 
+/** Whether the scenario's nemesis is configured never to inject this fault. What a script can do is unknown. */
+function isRuledOut(fault: ScheduledFault, scenario: CompleteScenario, lanes: readonly Lane[]): boolean {
+  const { nemesis = {} } = scenario;
+  const registry = new FaultRegistry(Object.values(scenario.machines));
+  const type = registry.find(fault);
+  if (type === undefined || !isFault(fault, registry, { ...defaultLinks, ...scenario.links })) return false;
+  if (typeof nemesis === 'function') return !injectsFaults(scenario);
+  const { faults, machines, exempt = [] } = nemesis;
+  if (faults?.some((family) => family === familyOf(fault)) === false) return true;
+  const isTarget = ({ name, group = name, kind }: Lane): boolean => {
+    const isIn = (names: readonly string[]): boolean => names.includes(name) || names.includes(group);
+    return !isIn(exempt) && (machines === undefined ? kind !== 'client' : isIn(machines));
+  };
+  // This kind changes the links of all machines.
+  if (fault.kind === 'links') return lanes.slice(1).some((lane) => lane.kind !== 'client' && !isTarget(lane));
+  // One target is enough, because a partition also names the machines on the other side.
+  const named = referencesIn(type.fields, fault).flatMap(({ target, number }) =>
+    target === 'client' ? [] : (lanes[number] ?? []),
+  );
+  return named.length > 0 && !named.some(isTarget);
+}
+
 /** How to run a stored regression now. */
 export interface RegressionPlan {
   readonly request: RunRequest;
   /** Why the stored faults no longer apply. Null if they do. */
   readonly stale: StructuredMessage | null;
+  /** The text of the input that the seed draws now, if that is not the stored one. */
+  readonly otherInput?: string;
 }
 
 /**
@@ -117,8 +162,15 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
   const drawn = tryRun(request);
   // The test will run `request` again, and report the error or the violation.
   if (drawn instanceof Error || !drawn.verdict.passed) return { request, stale: null };
+  const plan = planFaults(request, stored, drawn);
+  const { input = 'no input' } = drawn;
+  return stored.input === undefined || stored.input === input ? plan : { ...plan, otherInput: input };
+}
+
+/** `drawn` is the passing run of `request`. */
+function planFaults(request: RunRequest, stored: Regression, drawn: RunInfo): RegressionPlan {
   const machines = machinesOf(drawn);
-  if (stored.machines.some((name, at) => machines[at] !== name)) {
+  if (stored.faults.length > 0 && stored.machines.some((name, at) => machines[at] !== name)) {
     const fields = { stored: stored.machines, machines };
     const stale = msg(
       'regression/other-machines',
@@ -127,7 +179,8 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
     );
     return { request, stale };
   }
-  if (missingFrom(drawn, stored).length === 0) return { request, stale: null };
+  const undrawn = missingFrom(drawn, stored);
+  if (undrawn.length === 0) return { request, stale: null };
   const replay = { ...request, faultSchedule: stored.faults };
   const replayed = tryRun(replay);
   if (replayed instanceof UsageError)
@@ -135,6 +188,15 @@ export function planRegression(request: RunRequest, stored: Regression): Regress
       request,
       stale: msg('regression/invalid-fault', 'one is invalid: {reason}', { reason: replayed.message }),
     };
+  // Only now, because the replay has validated the faults.
+  const ruledOut = undrawn.find((fault) => isRuledOut(fault, request.scenario, drawn.lanes));
+  if (ruledOut !== undefined) {
+    const fields = { kind: ruledOut.kind, atNs: ruledOut.atNs };
+    return {
+      request,
+      stale: msg('regression/ruled-out', '`nemesis` now rules out the {kind} at {atNs}', fields),
+    };
+  }
   if (replayed instanceof Error || !replayed.verdict.passed) return { request: replay, stale: null };
   const missing = missingFrom(replayed, stored);
   const [first] = missing;
@@ -156,7 +218,7 @@ function tryRun(request: RunRequest): RunInfo | Error {
 }
 
 /**
- * Returns the request for a seed of a test, and warns if the faults that are stored with it no longer apply.
+ * Returns the request for a seed of a test, and warns if its stored faults or input no longer apply.
  */
 export function withStoredFaults(
   request: RunRequest,
@@ -164,12 +226,16 @@ export function withStoredFaults(
   test: string,
   corpus: Corpus,
 ): RunRequest {
-  const stored = corpus[test]?.find((entry) => seedOf(entry) === request.seed);
+  const stored = entriesOf(corpus, test).find((entry) => seedOf(entry) === request.seed);
   if (stored === undefined || typeof stored === 'string') return request;
   const plan = planRegression(request, stored);
-  if (plan.stale !== null)
+  const warn = (problem: string): void =>
     printError(
-      `simTest('${test}'): the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
+      `simTest('${test}'): ${problem}. The seed no longer guards against its bug. Update or remove it in ${path}.\n`,
     );
+  if (plan.stale !== null)
+    warn(`the stored faults of seed ${stored.seed} no longer apply: ${plan.stale.message}`);
+  if (plan.otherInput !== undefined)
+    warn(`seed ${stored.seed} failed with the input ${stored.input}, but now draws ${plan.otherInput}`);
   return plan.request;
 }

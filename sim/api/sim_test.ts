@@ -25,9 +25,18 @@ import { plural } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
-import { corpusPath, readCorpus, saveRegression, seedOf, withStoredFaults } from './regressions.ts';
+import {
+  corpusPath,
+  entriesOf,
+  readCorpus,
+  saveRegression,
+  seedOf,
+  withStoredFaults,
+} from './regressions.ts';
 import { claimDirectory, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
+import { loadScenario } from './scenario_file.ts';
+import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
 
 /** Options of `simTest`. */
@@ -38,7 +47,12 @@ export interface SimTestOptions extends RunOverrides {
   readonly from?: number;
   /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10). */
   readonly goals?: boolean;
-  /** The scenario's file, if it has one. A failure then also prints a `detcd run` command. */
+  /**
+   * The file whose default export is the scenario, relative to the working directory or else to the test. The
+   * test then loads it as the CLI does, with fresh module state for each run and each boot of a `callback`
+   * program, and a failure also prints a `detcd run` command. The test fails with UsageError if its scenario
+   * is a modified copy. Jest cannot load the file again, so there it only adds the command.
+   */
   readonly file?: string;
   /** The wall-time limit for the whole test (default: 10 s per seed, plus 100 s). */
   readonly timeoutMs?: number;
@@ -85,6 +99,9 @@ const goalSeedsMin = 10;
  * never succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws
  * UsageError if an option or the scenario is invalid.
  *
+ * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
+ * survives their crashes, which can hide a bug. Declare a program's state inside its function.
+ *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
  *
@@ -117,14 +134,19 @@ const commandOf = {
 export type RunnerName = keyof typeof commandOf;
 
 /**
- * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path.
+ * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path,
+ * and the test's name with those of its suites.
  */
-export type Declare = (name: string, timeoutMs: number, body: (testPath?: string) => Promise<void>) => void;
+export type Declare = (
+  name: string,
+  timeoutMs: number,
+  body: (testPath?: string, fullName?: string) => Promise<void>,
+) => void;
 
 /** The longest that a timer can wait. */
 const neverMs = 2 ** 31 - 1;
 
-export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
+export function simTestOf(runner: RunnerName, declare: Declare, importModule?: ImportModule): SimTest {
   return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
@@ -134,14 +156,19 @@ export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
         : checkInput(scenarioSchema, given, subject);
     const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
     const { frame, file } = callerOf(simTest);
-    declare(name, isDebugging() ? neverMs : Math.min(timeoutMs, neverMs), (testPath = file) =>
-      runSimTest(name, options, scenario, testPath, runner).catch((error: unknown) => {
+    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
+    declare(name, limitMs, async (testPath = file, fullName = name) => {
+      try {
+        if (options.file !== undefined && runner !== 'jest')
+          await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
+        await runSimTest(name, options, scenario, testPath, runner, fullName);
+      } catch (error) {
         // Make the runner point at the user's test instead of this file.
         if (error instanceof SimTestError || error instanceof UsageError)
           error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
         throw error;
-      }),
-    );
+      }
+    });
   };
 }
 
@@ -152,11 +179,17 @@ export async function runSimTest(
   given: object,
   testPath: string,
   runner: RunnerName = 'vitest',
+  fullName = name,
 ): Promise<void> {
-  const scenario = completeScenario(given, options.file ?? testPath);
+  const scenarioFile = options.file === undefined ? undefined : findScenarioFile(options.file, testPath);
+  // Jest's `require` cannot load ES modules, which a reload needs.
+  const scenario =
+    scenarioFile === undefined || runner === 'jest'
+      ? completeScenario(given, scenarioFile ?? testPath)
+      : loadScenario(scenarioFile).scenario;
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
-  const known = (corpus[name] ?? []).map(seedOf);
+  const known = entriesOf(corpus, fullName).map(seedOf);
   const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
   const seeds = seedsFor(options, known);
   if (seeds.length === 0) {
@@ -167,11 +200,11 @@ export async function runSimTest(
   const results: SwarmResult[] = [];
   const runSeed = seedRunner();
   for (const seed of seeds) {
-    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, name, corpus);
+    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, fullName, corpus);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options)) return;
-      saveRegression(corpusFile, name, seed, file?.info);
+      saveRegression(corpusFile, fullName, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
@@ -180,8 +213,12 @@ export async function runSimTest(
           ? explainFailure(request, file, options, directoryFor(testPath, name, seed))
           : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
+      if (request.faultSchedule !== undefined)
+        lines.push(
+          `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
+        );
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
-      const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
+      const named = scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null && request.faultSchedule === undefined)
         lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
       throw new SimTestError(lines.join('\n'));
