@@ -3,6 +3,7 @@
  *
  *     a property read nothing but empty data
  *     a kind of operation never succeeded
+ *     the model had no successful operation to check
  *     the nemesis never injected a fault
  *     there was no run
  *
@@ -43,7 +44,12 @@ const sourcesShown = 5;
 export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   if (runs.length === 0) return [{ id: 'test/ran', ...msg('earned/no-run', 'no seed ran') }];
   // Failing operations come first, because they are a likely cause of missing data.
-  return [...failedKinds(runs, scope), ...emptyReads(runs, scope), ...missingFaults(runs, scope)];
+  return [
+    ...failedKinds(runs, scope),
+    ...uncheckedModel(runs, scope),
+    ...emptyReads(runs, scope),
+    ...missingFaults(runs, scope),
+  ];
 }
 
 /**
@@ -161,6 +167,16 @@ function failedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReaso
         failure: counts[0].failure ?? null,
       }),
     }));
+}
+
+/** One seed may draw an empty input, or lose its few operations to faults. */
+function uncheckedModel(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  const id = runs[0]?.unexercisedModel;
+  if (scope === 'sample' || id === undefined) return [];
+  if (runs.some(({ unexercisedModel }) => unexercisedModel === undefined)) return [];
+  return [
+    { id, ...msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing') },
+  ];
 }
 
 function hasFaults({ faults }: Activity): boolean {

@@ -444,9 +444,11 @@ export class Run {
               'no client performed an operation: put each call inside client.operation()',
             ),
       );
+    const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
+    const modelReport = checkModel(scenario, () => this.clients.history());
     const reports: CheckReport[] = [
-      ...services.flatMap(({ instance }) => instance.checkHistory?.() ?? []),
-      checkModel(scenario, () => this.clients.history()),
+      ...historyReports,
+      modelReport,
       checkFinalState(world, scenario, state, isGuaranteed),
       reportDeclared(world),
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
@@ -462,12 +464,13 @@ export class Run {
       violations: rootCauseFirst(world, found),
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
     };
-    const activity = this.activity();
+    const activity = this.activity(modelReport);
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
     return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
   }
 
-  private activity(): Activity {
+  private activity(modelReport: CheckReport): Activity {
+    const unexercised = modelReport.checks.find(({ status }) => status === 'not exercised');
     const { world, injector } = this;
     const { scenario } = this.request;
     const { mustEarnPass = false, workload, operationKind } = scenario;
@@ -482,6 +485,7 @@ export class Run {
       expectsFaults: mustEarnPass && injectsFaults(scenario),
       reads: this.reads.list(world),
       operations: countOperations(world, history, operationKind),
+      ...(unexercised && { unexercisedModel: unexercised.id }),
     };
   }
 

@@ -9,6 +9,8 @@ export interface Activity {
   readonly expectsFaults: boolean;
   readonly reads: readonly PropertyRead[];
   readonly operations: readonly KindOutcomes[];
+  /** The id of the model's property, if the model had no successful operation to check. */
+  readonly unexercisedModel?: string;
 }
 
 /** One source of data that a property read. An empty source that it passed to `none` is not listed. */

@@ -31,6 +31,7 @@ export const violationSchema = z.object({
 export const activitySchema = z.object({
   faults: z.record(name, count),
   expectsFaults: flag,
+  unexercisedModel: name.optional(),
   reads: arrayOf(
     z.object({
       property: text,

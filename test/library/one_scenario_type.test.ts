@@ -43,8 +43,8 @@ describe.each([
     expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
       'always/early': 'violated',
       'eventually/late': 'passed',
-      // The workload makes no calls, so the linearizability check is inconclusive.
-      'history/linearizability': 'unknown',
+      // The workload makes no calls, so the linearizability check has nothing to check.
+      'history/linearizability': 'not exercised',
       'scenario/check': 'passed',
     });
   });

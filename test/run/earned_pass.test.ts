@@ -192,6 +192,30 @@ describe('a kind of operation that never succeeded', () => {
   });
 });
 
+describe('a model without a successful operation', () => {
+  const given: Scenario = {
+    ...calm,
+    machines: { app: callback(() => ({ onRequest: (_, respond) => respond(1) })) },
+    model: { initial: 0, step: (state: number) => state },
+    *workload(client: Client) {
+      yield* client.sleep(100);
+      yield* client.request(1, 'read', { inHistory: client.random.path.includes('/3') });
+    },
+  };
+
+  it('is inconclusive only if no seed had one', () => {
+    expect(reasonsOf(given, 2)).toMatchObject([
+      { id: 'history/linearizability', messageId: 'scenario/model-without-response' },
+    ]);
+    expect(reasonsOf(given, 4)).toEqual([]);
+  });
+
+  it('is only marked in a single run', () => {
+    const { passed, checks } = run(given, { seed: 1 });
+    expect([passed, checks[0]?.status]).toEqual([true, 'not exercised']);
+  });
+});
+
 it('a swarm without runs is inconclusive', () => {
   expect(unearnedReasons(tally([]), 'test')).toMatchObject([{ messageId: 'earned/no-run' }]);
 });

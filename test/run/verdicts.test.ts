@@ -43,7 +43,7 @@ describe('does not pass', () => {
       },
       model: { initial: 0, step: () => impossible },
     });
-    expect(inconclusive(result)).toEqual(['history/linearizability']);
+    expect(inconclusive(result)).toEqual(['workload/operations-succeed']);
   });
 
   it('a run that ends before its nemesis starts', () => {
