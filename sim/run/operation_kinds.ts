@@ -111,18 +111,23 @@ function routeOf(input: unknown): string | null {
 
 // --- Deciding whether an operation succeeded, and explaining failures
 
-/** The status code, if an HTTP request got a response. */
-function statusOf({ input, outcome }: AnyOperation): number | undefined {
-  const status: unknown = outcome.status === 'ok' && isHttp(input) && Object(outcome.output).status;
-  return typeof status === 'number' ? status : undefined;
+/** The response's HTTP status, if it is an error. An async workload may give a request any input. */
+function errorStatusOf({ outcome }: AnyOperation): number | undefined {
+  if (outcome.status !== 'ok') return undefined;
+  const { status, statusCode } = Object(outcome.output) as Record<string, unknown>;
+  const code = statusCode ?? status;
+  return typeof code === 'number' && code >= 400 && code < 600 ? code : undefined;
+}
+
+/** Whether the response has an HTTP status from 500 on. Unlike a 404 or a 409, that is never an answer. */
+export function isServerError(operation: AnyOperation): boolean {
+  return (errorStatusOf(operation) ?? 0) >= 500;
 }
 
 /** A response that reports an error is `ok` in the history, but it is not a success. */
 function isSuccess(operation: AnyOperation): boolean {
   const { outcome } = operation;
-  if (outcome.status !== 'ok') return false;
-  const status = statusOf(operation);
-  if (status !== undefined) return status < 400;
+  if (outcome.status !== 'ok' || errorStatusOf(operation) !== undefined) return false;
   const { error, err, ok, success } = Object(outcome.output) as Record<string, unknown>;
   return !error && !err && ok !== false && success !== false;
 }
@@ -133,7 +138,7 @@ function isSuccess(operation: AnyOperation): boolean {
  */
 function isRouteServed(operation: AnyOperation): boolean {
   const isLookup = isHttp(operation.input) && /^(?:GET|HEAD|DELETE)$/i.test(operation.input.method);
-  return isSuccess(operation) || (isLookup && statusOf(operation) === 404);
+  return isSuccess(operation) || (isLookup && errorStatusOf(operation) === 404);
 }
 
 /**

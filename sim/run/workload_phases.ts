@@ -15,6 +15,7 @@ import { argument, Kind, statusNames } from '../trace/kinds.ts';
 import type { Property, Violation } from '../trace/violation.ts';
 import { type Script, until } from '../world/script.ts';
 import type { ClientPool } from './clients.ts';
+import { isServerError } from './operation_kinds.ts';
 import { noFailure } from './process.ts';
 import type { World } from './world.ts';
 
@@ -132,12 +133,13 @@ export class WorkloadPhases {
 
   /**
    * Adds the operations that the clients invoked from the trace event `first` on to `operations`. Returns a
-   * message if there was at least one and none succeeded, and otherwise null.
+   * message if there was at least one and none succeeded, and otherwise null. A 404 or a 409 counts as a success here,
+   * because a key may be absent, or a table may exist already.
    */
   private collectOperations(phase: Phase, first: number): StructuredMessage | null {
     const { trace, lanes } = this.world;
     const invoked = new Set<number>();
-    let hasResponse = false;
+    const answered = new Set<number>();
     let outcome = 'pending';
     for (let event = first; event < trace.length; event++) {
       const kind = trace.kinds[event];
@@ -146,11 +148,14 @@ export class WorkloadPhases {
       if (kind !== Kind.return || !invoked.has(trace.arg(event, argument('return', 'operation')))) continue;
       const status = statusNames[trace.arg(event, argument('return', 'status'))] ?? 'unknown';
       const text = trace.text(event, argument('return', 'text'));
-      hasResponse ||= status === 'ok';
+      if (status === 'ok') answered.add(trace.arg(event, argument('return', 'operation')));
       outcome = (JSON.parse(text) as { readonly description?: string } | null)?.description ?? status;
     }
     for (const id of invoked) this.operations.push(id);
-    if (invoked.size === 0 || hasResponse) return null;
+    if (invoked.size === 0) return null;
+    for (const operation of this.clients.history())
+      if (isServerError(operation)) answered.delete(operation.id);
+    if (answered.size > 0) return null;
     return msg(
       'workload/phase-unanswered',
       'no operation of `{phase}` succeeded; the last outcome was {outcome}',

@@ -174,6 +174,8 @@ describe('a kind of operation that never succeeded', () => {
     [{ op: 'get', key: 'a' }, { op: 'put', key: 'a' }, refused, 'put'],
     [['GET', 'a'], ['SET', 'a', 1], { error: 'read-only' }, 'SET'],
     ['get a', 'set a 1', { ok: false }, 'set'],
+    [{ f: 'read' }, { f: 'write' }, { status: 500, body: 'broken' }, 'write'],
+    [{ f: 'read' }, { f: 'write' }, { statusCode: 403 }, 'write'],
     [{ get: 'a' }, { set: 'a' }, refused, '{set}'],
   ])('is told from %j without glue: %j', (good, bad, failure, kind) => {
     expect(reasonsOf(sending(good, bad, failure), 1)).toMatchObject([{ fields: { kind, attempts: 3 } }]);

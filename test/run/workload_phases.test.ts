@@ -110,6 +110,21 @@ describe.each([
     const failure = failureOf((client) => client.fetch('http://store:81/'));
     expect(failure).toMatchObject({ messageId: 'workload/phase-unanswered', fields: { outcome: 'refused' } });
   });
+
+  it('if it gets only server errors, but not if it gets a 404', () => {
+    const failureWith = (status: number) =>
+      run({
+        machines: { api: callback(() => ({ onRequest: (_, respond) => respond({ status }) })) },
+        durationMs: 1000,
+        nemesis: { faults: [] },
+        *[phase](client: Client) {
+          yield* client.sleep(100);
+          yield* client.request(1, 'read');
+        },
+      }).violations;
+    expect(failureWith(500)).toMatchObject([{ id, messageId: 'workload/phase-unanswered' }]);
+    expect(failureWith(404)).toEqual([]);
+  });
 });
 
 it('a failed setup is listed first, and the workload never starts', () => {
