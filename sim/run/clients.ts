@@ -92,6 +92,8 @@ export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
 export interface ClientPool<ScriptClient> {
   /** See `RunInfo.unscriptedOperations` (default: none). */
   readonly unscriptedOperations?: readonly number[];
+  /** The errors that operations threw, by operation id (default: none). */
+  readonly errors?: ReadonlyMap<number, string>;
   /** Starts each client's script. It is called once for each phase that the scenario has. */
   start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
   /**
@@ -186,6 +188,7 @@ interface ClientState {
 /** The default client pool. */
 export class ScriptClients implements ClientPool<Client> {
   readonly machines: readonly ProcessMachine[];
+  readonly errors = new Map<number, string>();
   private readonly world: World;
   private readonly members: readonly number[];
   private readonly isSequential: boolean;
@@ -420,6 +423,7 @@ export class ScriptClients implements ClientPool<Client> {
       isPending = false;
       if (--state.pending === 0) state.busyUntilNs = scheduler.nowNs;
       state.reason = reason;
+      if (reason !== undefined) this.errors.set(id, reason);
       cleanUp?.();
       host.enter(trace.length - 1, () => {
         // To a model, undefined means that the response is unknown, which would excuse anything.

@@ -36,10 +36,11 @@ export function countOperations(
   world: World,
   history: readonly AnyOperation[],
   operationKind: Scenario['operationKind'],
+  errors: ReadonlyMap<number, string> = new Map(),
 ): KindOutcomes[] {
   const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
     const successes = operations.filter(succeeded).length;
-    const failure = successes === 0 && { failure: explainFailure(world, operations) };
+    const failure = successes === 0 && { failure: explainFailure(world, operations, errors) };
     return { kind, attempts: operations.length, successes, ...failure };
   };
   if (operationKind !== undefined)
@@ -145,7 +146,11 @@ function isRouteServed(operation: AnyOperation): boolean {
  * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
  * timeouts may only be due to faults.
  */
-function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
+function explainFailure(
+  world: World,
+  operations: readonly AnyOperation[],
+  errors: ReadonlyMap<number, string>,
+): StructuredMessage {
   const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
   if (response?.outcome.status === 'ok')
     return msg('operations/error-response', '{request} got {response}', {
@@ -153,12 +158,17 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
       response: dataText(response.outcome.output).slice(0, responseCharsMax),
     });
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
+  const counts = { refusals, timeouts: operations.length - refusals };
+  const error = operations.flatMap(({ id }) => errors.get(id) ?? []).at(-1);
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
-    msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', {
-      refusals,
-      timeouts: operations.length - refusals,
-    })
+    (error === undefined
+      ? msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', counts)
+      : msg(
+          'operations/last-error',
+          '{refusals} were refused, and {timeouts} timed out or threw. The last error: {error}',
+          { ...counts, error },
+        ))
   );
 }
 

@@ -484,7 +484,7 @@ export class Run {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
       expectsFaults: mustEarnPass && injectsFaults(scenario),
       reads: this.reads.list(world),
-      operations: countOperations(world, history, operationKind),
+      operations: countOperations(world, history, operationKind, this.clients.errors),
       ...(unexercised && { unexercisedModel: unexercised.id }),
     };
   }

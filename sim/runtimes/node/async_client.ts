@@ -38,7 +38,7 @@ export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'r
    * - `unknown`: it threw, or `timeoutMs` passed and `signal` was aborted. It may still take effect.
    *
    * Operations may overlap. Invalid arguments, and a ReferenceError in `perform`, abort the run with a
-   * UsageError.
+   * UsageError. An AssertionError in `perform` fails the run.
    */
   readonly operation: <Value>(
     input: unknown,

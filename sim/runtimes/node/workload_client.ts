@@ -148,6 +148,8 @@ class PhaseRun {
       } catch (error) {
         // A ReferenceError is a bug in the test, and never due to a fault. An unknown outcome would hide it.
         if (error instanceof ReferenceError) this.reject(String(error), error);
+        // A failed assertion fails the run. Compare the name, because each library has its own class.
+        if (Object(error).name === 'AssertionError') return process.exit(1, asError(error));
         send.complete(start, { status: 'unknown' }, describeError(error));
       }
       hasSettled = true;

@@ -168,6 +168,24 @@ describe('a workload that tests nothing fails', () => {
     ]);
   });
 
+  it('if a kind of operation always throws, with the last error', () => {
+    const { result } = runClients(`module.exports = (client) => client.operation('a', async () => null.x);`);
+    const error: unknown = expect.stringContaining('TypeError');
+    expect(result.checks[0]).toMatchObject({
+      id: 'workload/operations-succeed',
+      detail: { fields: { failure: { messageId: 'operations/last-error', fields: { error } } } },
+    });
+  });
+
+  it('if an assertion fails inside an operation, with the line', () => {
+    const { violations } = runClients(`module.exports = async (client) => {
+      for (const n of [1, 2, 1]) await client.operation('a', async () => require('assert').equal(n, 1));
+    };`);
+    expect(violations).toMatchObject([
+      { id: 'process/no-failure', location: { file: 'clients.cjs', line: 3 } },
+    ]);
+  });
+
   it('if a kind of operation succeeds only in the setup', () => {
     const { result } = runClients(`exports.setup = (client) => write(client, 1);
       exports.default = async (client) => {
