@@ -44,6 +44,7 @@ export function unique(records: readonly LogRecord[], field: string): void;
 /** Throws if a value occurs twice in `values`. */
 export function unique(values: readonly unknown[]): void;
 export function unique(items: readonly unknown[], field?: string): void {
+  shared[assertions]?.uniqueLengths.push(items.length);
   const seen = new Map<string, unknown>();
   for (const item of items) {
     const value: unknown = field === undefined ? item : (item as LogRecord)[field];
@@ -90,7 +91,7 @@ export function unique(items: readonly unknown[], field?: string): void {
  */
 export function none(items: object | string | null): void {
   const value = items ?? '';
-  if (isEmptyData(value)) return void shared[expectedEmpty]?.push(value);
+  if (isEmptyData(value)) return void shared[assertions]?.expectedEmpty.push(value);
   const isList = typeof value === 'object' && Symbol.iterator in value;
   const list: unknown[] =
     typeof value === 'string' ? [value] : isList ? [...(value as Iterable<unknown>)] : Object.entries(value);
@@ -102,16 +103,21 @@ export function none(items: object | string | null): void {
   throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
 }
 
-// Global, because the scenario may have loaded another copy of this module than the runner.
-const expectedEmpty = Symbol.for('detcd: expected empty');
-const shared = globalThis as { [expectedEmpty]?: unknown[] };
+/** What `none` and `unique` were given. */
+interface Assertions {
+  /** The empty values that `none` accepted. */
+  readonly expectedEmpty: unknown[];
+  /** The length of each list that `unique` was given. */
+  readonly uniqueLengths: number[];
+}
 
-/**
- * Returns a new list, to which `none` adds each empty value that it accepts until `watchNone` is called
- * again.
- */
-export function watchNone(): readonly unknown[] {
-  return (shared[expectedEmpty] = []);
+// Global, because the scenario may have loaded another copy of this module than the runner.
+const assertions = Symbol.for('detcd: assertions');
+const shared = globalThis as { [assertions]?: Assertions };
+
+/** Returns a new record, which `none` and `unique` add to until this function is called again. */
+export function watchAssertions(): Assertions {
+  return (shared[assertions] = { expectedEmpty: [], uniqueLengths: [] });
 }
 
 /** Whether the value is a string or a collection without items. */

@@ -8,12 +8,15 @@ import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { nearName } from '../base/near_name.ts';
 import type { PropertyRead } from '../trace/activity.ts';
-import { isEmptyData, isPlainObject, isReport, watchNone } from './findings.ts';
+import { isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
 import type { World } from './world.ts';
 
 /** The id of the scenario's `check`. */
 export const checkId = 'scenario/check';
+
+/** The source of a property that reads nothing from the run's state, but passes a list to `unique`. */
+const ownList = 'the list given to unique()';
 
 const topicsShown = 5;
 const excerptMax = 60;
@@ -21,6 +24,12 @@ const excerptMax = 60;
 /** The reads of all properties of one run. */
 export class Reads {
   private readonly properties: PropertyReads[] = [];
+  private readonly appendOnly = new Map<string, readonly string[]>();
+
+  /** See `ServiceInstance.appendOnly`. */
+  setAppendOnly(service: string, fields: readonly string[]): void {
+    this.appendOnly.set(service, fields);
+  }
 
   /** Returns the scenario with properties that record their reads here. */
   watch(scenario: CompleteScenario): CompleteScenario {
@@ -47,17 +56,18 @@ export class Reads {
   /** Lists the reads so far. If a property found no data at all, its reads of log topics come with hints. */
   list(world: World): PropertyRead[] {
     return this.properties.flatMap(({ id: property, sources, hasData }) =>
-      [...sources].map(([source, { isEmpty, topic }]) => ({
+      [...sources].map(([source, { isEmpty, topic, hint }]) => ({
         property,
         source,
         isEmpty,
+        ...(hint && { hint }),
         ...(!hasData && topic !== undefined && explainEmptyTopic(world, topic)),
       })),
     );
   }
 
   private add(id: string, role: Role): PropertyReads {
-    const reads = new PropertyReads(id, role);
+    const reads = new PropertyReads(id, role, this.appendOnly);
     this.properties.push(reads);
     return reads;
   }
@@ -70,13 +80,22 @@ interface Read {
   readonly value: unknown;
   /** Set for `logs`. */
   readonly topic?: string;
+  /** Whether a property selects its data from the value, which says little about whether it found any. */
+  readonly isMixed?: boolean;
+}
+
+interface Source {
+  readonly isEmpty: boolean;
+  readonly topic?: string | undefined;
+  readonly hint?: StructuredMessage | undefined;
 }
 
 class PropertyReads {
   readonly id: string;
-  readonly sources = new Map<string, { readonly isEmpty: boolean; readonly topic: string | undefined }>();
+  readonly sources = new Map<string, Source>();
   hasData = false;
   private readonly role: Role;
+  private readonly appendOnly: ReadonlyMap<string, readonly string[]>;
   /**
    * The reads of the current call. They are counted after the call, when it is known which values it passed
    * to `none`.
@@ -84,8 +103,9 @@ class PropertyReads {
   private readonly pending: Read[] = [];
   private view: RunState | undefined;
 
-  constructor(id: string, role: Role) {
+  constructor(id: string, role: Role, appendOnly: ReadonlyMap<string, readonly string[]>) {
     this.id = id;
+    this.appendOnly = appendOnly;
     this.role = role;
   }
 
@@ -95,56 +115,78 @@ class PropertyReads {
       // every event.
       if (this.hasData) return property(state);
       this.pending.length = 0;
-      const expectedEmpty = watchNone();
+      const { expectedEmpty, uniqueLengths } = watchAssertions();
       const result = property((this.view ??= this.viewOf(state)));
       // A property that returns checker reports may use `notes` only for violations, so empty notes are
       // normal.
       const hasReports = [result].flat().some(isReport);
+      // What `unique` was given shows whether a selection found anything, such as one topic of the notes.
+      const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
+      const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
+      if (isOnlyUnique && this.pending.length === 0)
+        this.count(ownList, { isEmpty: comparedNothing, hint: comparedNothing ? noStateRead : undefined });
+      const selectedNothing =
+        comparedNothing &&
+        this.pending.every(({ value, isMixed }) => isMixed === true || partsOf(value).every(isEmptyData));
       for (const { source, value, topic } of this.pending) {
         const parts = partsOf(value);
         const isEmpty = parts.every(isEmptyData);
         const isExpected = [value, ...parts].some((each) => expectedEmpty.includes(each));
         if (isEmpty && (isExpected || (hasReports && source === 'notes'))) continue;
-        this.hasData ||= !isEmpty;
-        this.sources.set(source, { isEmpty: isEmpty && this.sources.get(source)?.isEmpty !== false, topic });
+        if (selectedNothing && !isEmpty) this.count(source, { isEmpty: true, hint: nothingSelected(source) });
+        else this.count(source, { isEmpty, topic });
       }
       return result;
     };
   }
 
-  private record<Value>(source: string, value: Value, topic?: string): Value {
-    this.pending.push({ source, value, ...(topic !== undefined && { topic }) });
+  private count(source: string, read: Source): void {
+    this.hasData ||= !read.isEmpty;
+    if (this.sources.get(source)?.isEmpty !== false) this.sources.set(source, read);
+  }
+
+  private record<Value>(source: string, value: Value, more?: Pick<Read, 'topic' | 'isMixed'>): Value {
+    this.pending.push({ source, value, ...more });
     return value;
   }
 
   private viewOf(state: RunState): RunState {
-    const services = viewOf(state.services, (name, service) => this.serviceView(`services.${name}`, service));
+    const services = viewOf(state.services, (name, service) => this.serviceView(name, service));
     const replaced: Partial<RunState> = {
       services,
-      logs: (topic) => this.record(callText('logs', [topic]), state.logs(topic), topic ?? ''),
+      logs: (topic) => this.record(callText('logs', [topic]), state.logs(topic), { topic: topic ?? '' }),
       file: (...args) => {
         const text = state.file(...args);
         this.record(callText('file', args), text ?? '');
         return text;
       },
     };
-    // Reading `input`, or a number or flag such as `nowMs`, is not recorded. Those describe the run, and not
-    // what the system did.
+    // Reading `input`, `summary`, or a number or flag such as `nowMs`, is not recorded. Those describe the
+    // run, and not what the system did.
     return viewOf(
       state,
       (key, value) =>
         Reflect.get(replaced, key) ??
-        (typeof value === 'object' && key !== 'input' ? this.record(key, value) : value),
+        (typeof value === 'object' && key !== 'input' && key !== 'summary'
+          ? this.record(key, value, { isMixed: key === 'notes' })
+          : value),
     );
   }
 
   /** Looks one level into a service's state: `services.store.keys('/jobs/')` is a source of its own. */
-  private serviceView(source: string, service: unknown): unknown {
+  private serviceView(name: string, service: unknown): unknown {
+    const source = `services.${name}`;
+    const appendOnly = this.appendOnly.get(name);
     // For a liveness property, any read of a service counts as data. It is first polled after the faults, and
-    // an empty state, such as a drained queue, is often its goal.
+    // an empty state, such as a drained queue, is often its goal. The exception is a list that never drains.
+    if (this.role === 'eventually' && appendOnly !== undefined && isPlainObject(service))
+      return viewOf(service, (key, value) => {
+        this.record(`${source}.${key}`, appendOnly.includes(key) ? value : true);
+        return value;
+      });
     if (this.role === 'eventually') this.record(source, true);
     if (this.role === 'eventually' || service === undefined) return service;
-    if (!isPlainObject(service)) return this.record(source, service);
+    if (!isPlainObject(service)) return this.record(source, service, { isMixed: true });
     return viewOf(service, (key, value) =>
       typeof value === 'function'
         ? (...args: unknown[]): unknown =>
@@ -175,7 +217,18 @@ function callText(name: string, args: readonly unknown[]): string {
   return `${name}(${shown.map((each) => (typeof each === 'string' ? `'${each}'` : '...')).join(', ')})`;
 }
 
-// --- Hints that explain why a log topic was empty
+// --- Hints that explain why a source was empty
+
+const noStateRead = msg(
+  'reads/no-state',
+  "it read no logs, notes, files or services. A property cannot see a program's module variables, because each machine has its own",
+);
+
+function nothingSelected(source: string): StructuredMessage {
+  return msg('reads/nothing-selected', '`{source}` had items, but the list given to unique() was empty', {
+    source,
+  });
+}
 
 function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hint' | 'isSuspect'> {
   const messages = world.logs.messages();

@@ -175,6 +175,7 @@ export class Run {
       ]);
       checkInput(instanceSchema, Object.fromEntries(fields), `machines.${group.name}.create()`);
       injector.register(group, group.service.faults ?? [], instance);
+      if (instance.appendOnly !== undefined) this.reads.setAppendOnly(group.name, instance.appendOnly);
       return { ...group, instance };
     });
     this.clients =
@@ -434,7 +435,7 @@ export class Run {
     const { scenario } = this.request;
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
-    if (scenario.expectsRequests === true && state.idle && !this.phases.hasSetupFailed)
+    if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)
       world.report(
         notIdle,
         this.program === undefined
@@ -467,6 +468,14 @@ export class Run {
     const activity = this.activity(modelReport);
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
     return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
+  }
+
+  /** A program that only records notes is idle too, unless there is a property that could read them. */
+  private isIdle(): boolean {
+    const { check, always, eventually } = this.request.scenario;
+    const hasProperties = check !== undefined || Object.keys({ ...always, ...eventually }).length > 0;
+    if (this.program === undefined || hasProperties) return this.state.idle;
+    return !this.clients.hasRequested() && this.options.load === undefined;
   }
 
   private activity(modelReport: CheckReport): Activity {

@@ -138,6 +138,11 @@ export interface CheckReport {
 export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
   /** What properties and checks read as `services.NAME`. */
   readonly state?: State;
+  /**
+   * The fields of `state` that are lists which only grow (default: none). A liveness property that reads only
+   * these, and finds them empty, has checked nothing.
+   */
+  readonly appendOnly?: readonly string[];
   /** The safety properties to check after every event. */
   readonly invariants?: readonly Invariant[];
   /** Its own workload clients. They are used if `context.providesClients` is true. */
@@ -195,6 +200,7 @@ export const instanceSchema: z.ZodType = z
     hasTypedMessages: z.boolean(),
     exempt: z.boolean(),
     state: z.unknown(),
+    appendOnly: z.array(z.string()),
     faultContext: z.unknown(),
     clients: z.object({}),
     recordedOptions: z.object({}),

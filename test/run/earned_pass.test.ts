@@ -44,6 +44,7 @@ describe('a property that read only empty data', () => {
     ['scenario/check', { check: ({ file }) => !file('app', '/lost')?.includes('x') }],
     ['scenario/check', { check: ({ logs }) => [none(logs('lost')), unique(logs('paid'), 'id')] }],
     ['scenario/check', { check: ({ logs }) => none(logs('paid').filter(({ twice }) => twice)) }],
+    ['scenario/check', { check: ({ logs, summary }) => summary.crashes > 0 || unique(logs('paid'), 'id') }],
     ['always/once', { always: { once: ({ logs }) => unique(logs('paid'), 'id') } }],
     ['eventually/all', { eventually: { all: ({ logs }) => logs('sent').length === logs('got').length } }],
   ])('is inconclusive: %s (%#)', (id, properties) => {
@@ -102,6 +103,48 @@ describe('a property that read only empty data', () => {
     const given: Scenario = { ...calm, machines: { app }, check: ({ logs }) => unique(logs('paid'), 'id') };
     expect(reasonsOf(given, 2)).toHaveLength(1);
     expect(reasonsOf(given, 3)).toEqual([]);
+  });
+});
+
+describe('a property that selects its data', () => {
+  const noting: Scenario = {
+    ...calm,
+    machines: { app: callback(() => ({ applied: [], onRequest() {} })), api: httpStub() },
+    *workload(client: Client) {
+      client.note('id', client.number);
+      yield* client.sleep(1);
+    },
+  };
+  const uniqueNotes = (wanted: string): Scenario => ({
+    check: ({ notes }) => unique(notes.filter(({ topic }) => topic === wanted).map(({ data }) => data)),
+  });
+  const applied: Scenario['check'] = ({ services }) =>
+    unique((services['app'] as { program: { applied: [] } }[]).flatMap(({ program }) => program.applied));
+
+  it.each<[string, Scenario]>([
+    ['reads/nothing-selected', uniqueNotes('ids')],
+    ['reads/nothing-selected', { check: applied }],
+    ['reads/no-state', { check: () => unique([]) }],
+  ])('is inconclusive if unique() never got a value: %s (%#)', (messageId, properties) => {
+    expect(reasonsOf({ ...noting, ...properties }, 1)).toMatchObject([{ fields: { hint: { messageId } } }]);
+  });
+
+  it.each<Scenario>([
+    uniqueNotes('id'),
+    { check: () => unique([1]) },
+    { check: ({ notes }) => [none(notes.filter(({ topic }) => topic === 'lost')), unique([])] },
+    { check: ({ summary }) => summary.crashes === 0 },
+  ])('passes otherwise (%#)', (properties) => {
+    expect(reasonsOf({ ...noting, ...properties }, 1)).toEqual([]);
+  });
+
+  it('is inconclusive if it waits for all requests of a stub that got none', () => {
+    const eventually: Scenario['eventually'] = {
+      ok: ({ services }) => (services['api'] as { requests: unknown[] }).requests.every(Boolean),
+    };
+    expect(reasonsOf({ ...noting, eventually }, 1)).toMatchObject([
+      { id: 'eventually/ok', fields: { sources: ['services.api.requests'] } },
+    ]);
   });
 });
 

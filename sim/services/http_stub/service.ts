@@ -164,6 +164,7 @@ export function httpStub<State = undefined>(
         get state() {
           return { requests: [...stub.requests], state: stub.state };
         },
+        appendOnly: ['requests'],
         exempt: true,
         faultContext: stub.armed,
         verbs: stubVerbs,

@@ -216,6 +216,14 @@ describe('a workload that tests nothing fails', () => {
     expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
   });
 
+  it('if it only records notes, which no property reads', () => {
+    const { violations } = runClients(
+      `module.exports = async (client) => client.note('got', await get('/'));`,
+      { check: undefined } as never,
+    );
+    expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
+  });
+
   it('if its setup throws, with the line', () => {
     const { violations } = runClients(`exports.default = read;
       exports.setup = async () => { throw new Error('no table'); };`);
