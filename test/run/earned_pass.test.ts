@@ -241,6 +241,7 @@ describe('a model without a successful operation', () => {
   const given: Scenario = {
     ...calm,
     machines: { app: callback(() => ({ onRequest: (_, respond) => respond(1) })) },
+    clients: 1,
     model: { initial: 0, step: (state: number) => state },
     *workload(client: Client) {
       yield* client.sleep(100);

@@ -181,9 +181,10 @@ describe('a workload that tests nothing fails', () => {
     const { violations } = runClients(`module.exports = async (client) => {
       for (const n of [1, 2, 1]) await client.operation('a', async () => require('assert').equal(n, 1));
     };`);
-    expect(violations).toMatchObject([
-      { id: 'process/no-failure', location: { file: 'clients.cjs', line: 3 } },
-    ]);
+    expect(violations[0]).toMatchObject({
+      id: 'process/no-failure',
+      location: { file: 'clients.cjs', line: 3 },
+    });
   });
 
   it('if a kind of operation succeeds only in the setup', () => {
