@@ -36,10 +36,11 @@ export function countOperations(
   world: World,
   history: readonly AnyOperation[],
   operationKind: Scenario['operationKind'],
+  errors: ReadonlyMap<number, string> = new Map(),
 ): KindOutcomes[] {
   const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
     const successes = operations.filter(succeeded).length;
-    const failure = successes === 0 && { failure: explainFailure(world, operations) };
+    const failure = successes === 0 && { failure: explainFailure(world, operations, errors) };
     return { kind, attempts: operations.length, successes, ...failure };
   };
   if (operationKind !== undefined)
@@ -111,18 +112,23 @@ function routeOf(input: unknown): string | null {
 
 // --- Deciding whether an operation succeeded, and explaining failures
 
-/** The status code, if an HTTP request got a response. */
-function statusOf({ input, outcome }: AnyOperation): number | undefined {
-  const status: unknown = outcome.status === 'ok' && isHttp(input) && Object(outcome.output).status;
-  return typeof status === 'number' ? status : undefined;
+/** The response's HTTP status, if it is an error. An async workload may give a request any input. */
+function errorStatusOf({ outcome }: AnyOperation): number | undefined {
+  if (outcome.status !== 'ok') return undefined;
+  const { status, statusCode } = Object(outcome.output) as Record<string, unknown>;
+  const code = statusCode ?? status;
+  return typeof code === 'number' && code >= 400 && code < 600 ? code : undefined;
+}
+
+/** Whether the response has an HTTP status from 500 on. Unlike a 404 or a 409, that is never an answer. */
+export function isServerError(operation: AnyOperation): boolean {
+  return (errorStatusOf(operation) ?? 0) >= 500;
 }
 
 /** A response that reports an error is `ok` in the history, but it is not a success. */
 function isSuccess(operation: AnyOperation): boolean {
   const { outcome } = operation;
-  if (outcome.status !== 'ok') return false;
-  const status = statusOf(operation);
-  if (status !== undefined) return status < 400;
+  if (outcome.status !== 'ok' || errorStatusOf(operation) !== undefined) return false;
   const { error, err, ok, success } = Object(outcome.output) as Record<string, unknown>;
   return !error && !err && ok !== false && success !== false;
 }
@@ -133,14 +139,18 @@ function isSuccess(operation: AnyOperation): boolean {
  */
 function isRouteServed(operation: AnyOperation): boolean {
   const isLookup = isHttp(operation.input) && /^(?:GET|HEAD|DELETE)$/i.test(operation.input.method);
-  return isSuccess(operation) || (isLookup && statusOf(operation) === 404);
+  return isSuccess(operation) || (isLookup && errorStatusOf(operation) === 404);
 }
 
 /**
  * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
  * timeouts may only be due to faults.
  */
-function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
+function explainFailure(
+  world: World,
+  operations: readonly AnyOperation[],
+  errors: ReadonlyMap<number, string>,
+): StructuredMessage {
   const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
   if (response?.outcome.status === 'ok')
     return msg('operations/error-response', '{request} got {response}', {
@@ -148,12 +158,17 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
       response: dataText(response.outcome.output).slice(0, responseCharsMax),
     });
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
+  const counts = { refusals, timeouts: operations.length - refusals };
+  const error = operations.flatMap(({ id }) => errors.get(id) ?? []).at(-1);
   return (
     explainNoListener(world, operations.at(-1)?.input) ??
-    msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', {
-      refusals,
-      timeouts: operations.length - refusals,
-    })
+    (error === undefined
+      ? msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', counts)
+      : msg(
+          'operations/last-error',
+          '{refusals} were refused, and {timeouts} timed out or threw. The last error: {error}',
+          { ...counts, error },
+        ))
   );
 }
 

@@ -175,6 +175,7 @@ export class Run {
       ]);
       checkInput(instanceSchema, Object.fromEntries(fields), `machines.${group.name}.create()`);
       injector.register(group, group.service.faults ?? [], instance);
+      if (instance.appendOnly !== undefined) this.reads.setAppendOnly(group.name, instance.appendOnly);
       return { ...group, instance };
     });
     this.clients =
@@ -434,7 +435,7 @@ export class Run {
     const { scenario } = this.request;
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
-    if (scenario.expectsRequests === true && state.idle && !this.phases.hasSetupFailed)
+    if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)
       world.report(
         notIdle,
         this.program === undefined
@@ -444,9 +445,11 @@ export class Run {
               'no client performed an operation: put each call inside client.operation()',
             ),
       );
+    const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
+    const modelReport = checkModel(scenario, () => this.clients.history());
     const reports: CheckReport[] = [
-      ...services.flatMap(({ instance }) => instance.checkHistory?.() ?? []),
-      checkModel(scenario, () => this.clients.history()),
+      ...historyReports,
+      modelReport,
       checkFinalState(world, scenario, state, isGuaranteed),
       reportDeclared(world),
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
@@ -462,12 +465,21 @@ export class Run {
       violations: rootCauseFirst(world, found),
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
     };
-    const activity = this.activity();
+    const activity = this.activity(modelReport);
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
     return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
   }
 
-  private activity(): Activity {
+  /** A program that only records notes is idle too, unless there is a property that could read them. */
+  private isIdle(): boolean {
+    const { check, always, eventually } = this.request.scenario;
+    const hasProperties = check !== undefined || Object.keys({ ...always, ...eventually }).length > 0;
+    if (this.program === undefined || hasProperties) return this.state.idle;
+    return !this.clients.hasRequested() && this.options.load === undefined;
+  }
+
+  private activity(modelReport: CheckReport): Activity {
+    const unexercised = modelReport.checks.find(({ status }) => status === 'not exercised');
     const { world, injector } = this;
     const { scenario } = this.request;
     const { mustEarnPass = false, workload, operationKind } = scenario;
@@ -481,7 +493,8 @@ export class Run {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
       expectsFaults: mustEarnPass && injectsFaults(scenario),
       reads: this.reads.list(world),
-      operations: countOperations(world, history, operationKind),
+      operations: countOperations(world, history, operationKind, this.clients.errors),
+      ...(unexercised && { unexercisedModel: unexercised.id }),
     };
   }
 
