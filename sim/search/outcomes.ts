@@ -1,7 +1,7 @@
 /**
  * When the shrinker must not invent the outcome of an operation.
  *
- * The workload is told that a removed operation was refused. A history checker is not misled, because the
+ * A removed operation appears to the workload as refused. A history checker is not misled, because the
  * operation is not in the history. But the scenario's own code may not expect a refusal:
  *
  *     original     write 5 (lost), read, assert that it is 5     fails only if the write is lost
@@ -15,7 +15,7 @@ import type { CompleteScenario } from '../run/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Violation } from '../trace/violation.ts';
 
-/** Whether the violation may depend on what the workload was told about its operations. */
+/** Whether the violation may depend on the outcomes that the workload saw. */
 export function mayDependOnOutcomes(
   { id, messageId, fields, evidence, operations }: Violation,
   { info: { lanes, activity }, trace }: RunFile,

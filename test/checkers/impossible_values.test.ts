@@ -31,7 +31,7 @@ function forHistories(test: (draw: Draw, label: string) => boolean): void {
 }
 
 /** Changes one of the responses that `falsify` accepts. */
-function plant<Input, Output>(
+function injectValue<Input, Output>(
   history: readonly Operation<Input, Output>[],
   falsify: (output: Output) => Output | null,
   draw: Draw,
@@ -54,7 +54,7 @@ function expectBlamed(violations: readonly Violation[], id: number, label: strin
   expect([message, ...details.map((line) => line.message)].join('\n'), label).toContain(String(garbage));
 }
 
-function plantInObject(object: SampleObject, operations: number, draw: Draw) {
+function injectInObject(object: SampleObject, operations: number, draw: Draw) {
   const legal = legalHistory(object, { operations, overlap: draw(4), unknownPer100: draw(3) * 2 }, draw);
   const reads = legal.filter(
     ({ input, outcome }) => input.value === undefined && input.f !== 'add' && outcome.status === 'ok',
@@ -71,10 +71,10 @@ function plantInObject(object: SampleObject, operations: number, draw: Draw) {
 describe('an impossible value is named in the explanation', () => {
   it.each(Object.entries(sampleObjects))('%s', (_name, object: SampleObject) => {
     forHistories((draw, label) => {
-      const planted = plantInObject(object, 10 + draw(110), draw);
-      if (planted === null) return false;
-      const { violations, explanations } = checkAgainstModel(planted.history, object.model, { stepsMax });
-      expectBlamed(violations, planted.id, label);
+      const injected = injectInObject(object, 10 + draw(110), draw);
+      if (injected === null) return false;
+      const { violations, explanations } = checkAgainstModel(injected.history, object.model, { stepsMax });
+      expectBlamed(violations, injected.id, label);
       expect(explanations[0]?.contradiction.length, label).toBeLessThanOrEqual(8);
       return true;
     });
@@ -82,14 +82,14 @@ describe('an impossible value is named in the explanation', () => {
 
   it('sequential consistency', () => {
     forHistories((draw, label) => {
-      const planted = plantInObject(sampleObjects.register, 10 + draw(30), draw);
-      if (planted === null) return false;
-      const history = planted.history.map((each) => ({ ...each, process: each.id % 3 }));
+      const injected = injectInObject(sampleObjects.register, 10 + draw(30), draw);
+      if (injected === null) return false;
+      const history = injected.history.map((each) => ({ ...each, process: each.id % 3 }));
       const { violations } = checkAgainstModel(history, sampleObjects.register.model, {
         stepsMax,
         isTimeless: true,
       });
-      expectBlamed(violations, planted.id, label);
+      expectBlamed(violations, injected.id, label);
       return true;
     });
   });
@@ -102,13 +102,13 @@ describe('an impossible value is named in the explanation', () => {
         keys: 1 + draw(3),
         unknownPer1000: draw(3) * 50,
       };
-      const planted = plant(
+      const injected = injectValue(
         realHistory({ ...shape, values: draw(2) * 5, gets: 40, swaps: draw(20), deletes: draw(10) }, draw),
         (output) => (output.kind === 'get' ? { ...output, value: String(garbage) } : null),
         draw,
       );
-      if (planted === null) return false;
-      expectBlamed(checkLinearizability(planted.history, { stepsMax }).violations, planted.id, label);
+      if (injected === null) return false;
+      expectBlamed(checkLinearizability(injected.history, { stepsMax }).violations, injected.id, label);
       return true;
     });
   });
@@ -129,7 +129,7 @@ describe('an impossible value is named in the explanation', () => {
         deletes: draw(15),
         rich: draw(2) === 0,
       };
-      const planted = plant(
+      const injected = injectValue(
         realStoreHistory({ ...shape, ...mix }, draw),
         (output) => {
           if (output.kind !== 'range') return null;
@@ -140,9 +140,9 @@ describe('an impossible value is named in the explanation', () => {
         },
         draw,
       );
-      if (planted === null) return false;
-      const { violation } = checkStore({ operations: planted.history, watches: [] }, { stepsMax });
-      expect(violation?.culprit, label).toBe(planted.id);
+      if (injected === null) return false;
+      const { violation } = checkStore({ operations: injected.history, watches: [] }, { stepsMax });
+      expect(violation?.culprit, label).toBe(injected.id);
       expect(violation?.message, label).toContain(String(garbage));
       expect(violation?.contradiction.length, label).toBeLessThanOrEqual(8);
       return true;
@@ -166,11 +166,11 @@ describe('an impossible value is named in the explanation', () => {
         return steps.with(at, { kind: 'read', key: read.key, value });
       };
       const legal = recordTransactions({ ...shape, isolation: 'serializable', isList, stepsMax: 4 }, draw);
-      const planted = plant(legal, falsify, draw);
-      if (planted === null) return false;
-      expect(checkIsolation(planted.history, virtualTime).anomalies[0], label).toMatchObject({
+      const injected = injectValue(legal, falsify, draw);
+      if (injected === null) return false;
+      expect(checkIsolation(injected.history, virtualTime).anomalies[0], label).toMatchObject({
         name: 'garbage read',
-        transactions: [planted.at],
+        transactions: [injected.at],
         message: expect.stringContaining(String(garbage)),
       });
       return true;

@@ -220,7 +220,7 @@ describe('a kind of operation that never succeeded', () => {
     [{ f: 'read' }, { f: 'write' }, { status: 500, body: 'broken' }, 'write'],
     [{ f: 'read' }, { f: 'write' }, { statusCode: 403 }, 'write'],
     [{ get: 'a' }, { set: 'a' }, refused, '{set}'],
-  ])('is told from %j without glue: %j', (good, bad, failure, kind) => {
+  ])('is distinguished from %j without glue: %j', (good, bad, failure, kind) => {
     expect(reasonsOf(sending(good, bad, failure), 1)).toMatchObject([{ fields: { kind, attempts: 3 } }]);
   });
 
