@@ -161,6 +161,6 @@ describePage('a run of several services', (stage) => {
       "import { hostname } from 'node:os';\nexport default { description: hostname() };",
     );
     expect(detcdIn(stage.files.folder, 'view', './reads.mjs').err).toContain('node:os');
-    expect(detcdIn(stage.files.folder, 'view', './mixed.mjs').err).toContain('Node programs');
+    expect(detcdIn(stage.files.folder, 'view', './mixed.mjs').err).toContain("can't run in a browser");
   });
 });
