@@ -1,20 +1,16 @@
 /**
- * Detects an endless loop in a scenario's code. Once a second, watchdog_thread.ts interrupts each thread that
- * runs scenarios and makes it call `lookForLoop`, whose stack then has the looping line.
+ * Detects an endless loop in a scenario's code. Each thread that runs scenarios publishes its open call in
+ * shared memory. If one call stays open for too long, watchdog_thread.ts interrupts the thread and makes it
+ * call `describeLoop`, whose stack then has the looping line.
  */
 import { url as inspectorUrl } from 'node:inspector';
 import { runInThisContext } from 'node:vm';
-import { isMainThread } from 'node:worker_threads';
+import { isMainThread, threadId } from 'node:worker_threads';
 import { startThread } from '../../core/serve/config/package_root.ts';
 import { locate } from '../run/location.ts';
 import type { RunState, Scenario } from '../run/scenario.ts';
-import { type CallKind, openCall, watched } from '../world/open_call.ts';
-
-/**
- * How long each kind of call may run, in wall time. A `check` gets longer, because it may search a whole
- * history.
- */
-const limitSeconds: Readonly<Record<CallKind, number>> = { callback: 5, script: 5, property: 5, check: 10 };
+import { CallField, type CallKind, limitSeconds, openCall, watched } from '../world/open_call.ts';
+import { claimCallState, releaseCallState, sharedCallTable } from './watchdog_table.ts';
 
 const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
   callback: (seconds) =>
@@ -27,8 +23,8 @@ const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
     `\`check\` has not returned for ${seconds} s. No time passes within it: to wait, use \`eventually\`. If it is only slow, wrap its body in withoutWatchdog.`,
 };
 
-const hookName = Symbol.for('detcd: look for a loop');
-const seen = { call: 0, polls: 0, file: '' };
+const hookName = Symbol.for('detcd: describe the loop');
+const watching = { hasStarted: false, file: '' };
 
 /**
  * Starts watching this thread, unless it is under a debugger, where a breakpoint looks like a loop. `file` is
@@ -36,15 +32,25 @@ const seen = { call: 0, polls: 0, file: '' };
  */
 export function watchForLoops(file: string): void {
   if (inspectorUrl() !== undefined) return;
-  seen.file = file;
+  watching.file = file;
+  if (watching.hasStarted) return;
+  watching.hasStarted = true;
   // The inspector sees the thread's real global object, not the one of Jest's sandbox.
   const global = runInThisContext('globalThis') as object;
-  if (isMainThread && !(hookName in global))
+  const table = sharedCallTable();
+  if (isMainThread && !(hookName in global)) {
     // A run does not need the watchdog, so it continues if the watchdog's thread fails.
     startThread('watchdog', { execArgv: [] })
       .on('error', () => undefined)
       .unref();
-  Object.assign(global, { [hookName]: lookForLoop });
+    // A worker that is terminated during a call cannot close that call itself.
+    process.on('worker', (worker) => {
+      const id = worker.threadId;
+      worker.once('exit', () => releaseCallState(table, id));
+    });
+  }
+  openCall.state = claimCallState(table, threadId) ?? openCall.state;
+  Object.assign(global, { [hookName]: describeLoop });
 }
 
 /**
@@ -79,15 +85,14 @@ function mapValues<Value>(
   return Object.fromEntries(Object.entries(byName).map(([name, value]) => [name, map(value)]));
 }
 
-function lookForLoop(): string | null {
-  const { kind, number, waiting } = openCall;
-  seen.polls = number === seen.call && waiting === 0 ? seen.polls + 1 : 0;
-  seen.call = number;
-  if (kind === null || seen.polls < limitSeconds[kind]) return null;
+/** Returns the error message if this is the thread `id` and its call `number` is still open, or else null. */
+function describeLoop(id: number, number: number): string | null {
+  const { kind, state } = openCall;
+  if (kind === null || id !== threadId || number !== state[CallField.number]) return null;
   // The loop may be deep inside a call into detcd. The process is about to exit, so the stack trace limit
   // need not be restored.
   Error.stackTraceLimit = 100;
   const { location } = locate(new Error().stack);
-  const place = location === undefined ? seen.file : `${location.file}:${location.line}`;
+  const place = location === undefined ? watching.file : `${location.file}:${location.line}`;
   return `${place}: ${problems[kind](limitSeconds[kind])}`;
 }

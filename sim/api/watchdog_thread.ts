@@ -1,25 +1,31 @@
 /**
  * Ends a process whose scenario is in an endless loop. A blocked thread handles no timers or
- * messages, but the inspector can still interrupt it. This thread uses the inspector to make the main thread
- * and the workers call `lookForLoop` (watchdog.ts) on top of their current stack.
+ * messages, but the inspector can still interrupt it and make it call `describeLoop` (watchdog.ts) on top of
+ * its current stack.
+ *
+ * The inspector is used only once a call is overdue. Node aborts the whole process ("illegal access") if an
+ * inspector message reaches a worker that is being terminated, so polling with it would crash healthy runs.
  */
 import { writeSync } from 'node:fs';
 import { Session } from 'node:inspector';
 import { setTimeout } from 'node:timers/promises';
+import { type OverdueCall, pollerOf, sharedCallTable } from './watchdog_table.ts';
 
 const session = new Session();
 const pollIntervalMs = 1000;
-const probe = { expression: 'globalThis[Symbol.for("detcd: look for a loop")]?.()' };
 
 interface Evaluated {
   readonly result?: { readonly value?: unknown };
 }
 
 /**
- * Polls all threads. Resolves to a thread's error message if it is in an endless loop, or else to null. Each
- * poll uses a new inspector session, because Node warns about a session that is open at exit.
+ * Resolves to the error message for an overdue call, or to null if the call has returned meanwhile. Each use
+ * needs a new inspector session, because Node warns about a session that is open at exit.
  */
-function pollThreads(): Promise<string | null> {
+function interrupt({ threadId, number }: OverdueCall): Promise<string | null> {
+  const probe = {
+    expression: `globalThis[Symbol.for("detcd: describe the loop")]?.(${threadId}, ${number})`,
+  };
   return new Promise((resolve) => {
     let open = 1;
     let report: string | null = null;
@@ -39,7 +45,7 @@ function pollThreads(): Promise<string | null> {
       onResponse((JSON.parse(params.message) as { result?: Evaluated }).result),
     );
     session.on('NodeWorker.detachedFromWorker', () => onResponse(undefined));
-    session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
+    if (threadId !== 0) session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
     session.post('Runtime.evaluate', probe, (_, evaluated) => onResponse(evaluated));
   });
 }
@@ -47,16 +53,19 @@ function pollThreads(): Promise<string | null> {
 // A pending inspector response does not keep this thread alive.
 setInterval(() => undefined, pollIntervalMs);
 
+const poll = pollerOf(sharedCallTable());
 let found: string | null = null;
-await setTimeout(pollIntervalMs);
 while (found === null) {
-  session.connectToMainThread();
-  found = await pollThreads();
-  session.removeAllListeners().disconnect();
-  // Also wait after detecting a loop. Terminating a thread during a poll aborts only the poll, so the thread
-  // would keep looping and the process would never exit.
   await setTimeout(pollIntervalMs);
+  const overdue = poll();
+  if (overdue === undefined) continue;
+  session.connectToMainThread();
+  found = await interrupt(overdue);
+  session.removeAllListeners().disconnect();
 }
+// Terminating a thread while it evaluates the probe aborts only the probe, so the thread would keep looping
+// and the process would never exit.
+await setTimeout(pollIntervalMs);
 writeSync(2, `${found}\n`);
 session.connectToMainThread();
 // Close stderr first, or Node prints a misleading "Waiting for the debugger to disconnect". Test runners

@@ -17,7 +17,7 @@ import { Kind, logLevelNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';
 import type { Property } from '../trace/violation.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
-import { openCall, watched } from '../world/open_call.ts';
+import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
 import { TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage } from './datagrams.ts';
@@ -96,11 +96,13 @@ export const fullySimulated: Property = {
  * process and has its own time limit, or for a `check` that needs more than 10 s.
  */
 export function withoutWatchdog<Result>(wait: () => Result): Result {
-  openCall.waiting++;
+  const { state } = openCall;
+  const limit = state[CallField.limitSeconds] as number;
+  state[CallField.limitSeconds] = 0;
   try {
     return wait();
   } finally {
-    openCall.waiting--;
+    state[CallField.limitSeconds] = limit;
   }
 }
 

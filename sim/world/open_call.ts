@@ -7,19 +7,42 @@
 export type CallKind = 'callback' | 'script' | 'property' | 'check';
 
 /**
- * The call in progress. `kind` is null if there is none. `number` counts the outermost calls so far.
- * `waiting` is positive inside `withoutWatchdog`.
+ * How long each kind of call may run, in wall time. A `check` gets longer, because it may search a whole
+ * history.
  */
-export const openCall = { kind: null as CallKind | null, number: 0, waiting: 0 };
+export const limitSeconds: Readonly<Record<CallKind, number>> = {
+  callback: 5,
+  script: 5,
+  property: 5,
+  check: 10,
+};
+
+/**
+ * Indexes into `openCall.state`. `number` counts the outermost calls so far. `limitSeconds` is 0 if no call
+ * is open, and inside `withoutWatchdog`.
+ */
+export const CallField = { number: 0, limitSeconds: 1, count: 2 } as const;
+
+/**
+ * The call in progress. `kind` is null if there is none. The watchdog replaces `state` with memory that its
+ * own thread can read.
+ */
+export const openCall: { kind: CallKind | null; state: Int32Array } = {
+  kind: null,
+  state: new Int32Array(CallField.count),
+};
 
 /** Calls a user's code. Only the outermost call counts, because a loop may keep making nested ones. */
 export function watched<Result>(kind: CallKind, call: () => Result): Result {
   if (openCall.kind !== null) return call();
+  const { state } = openCall;
   openCall.kind = kind;
-  openCall.number++;
+  state[CallField.number] = (state[CallField.number] as number) + 1;
+  state[CallField.limitSeconds] = limitSeconds[kind];
   try {
     return call();
   } finally {
     openCall.kind = null;
+    state[CallField.limitSeconds] = 0;
   }
 }
