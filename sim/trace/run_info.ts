@@ -7,6 +7,7 @@
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
 import type { Activity } from './activity.ts';
+import type { Explanation } from './explanation.ts';
 import type { CheckResult, Violation } from './violation.ts';
 import { MessageError } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
@@ -53,6 +54,8 @@ export interface RunInfo {
    * authentication. The operation numbers in `ClientLoad` skip them.
    */
   readonly unscriptedOperations?: readonly number[];
+  /** Why the run failed. Absent if it passed, or if it was saved without being explained. */
+  readonly explanation?: Explanation;
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
 }

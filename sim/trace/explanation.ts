@@ -1,0 +1,201 @@
+/**
+ * The explanation of a failing run: the few steps that lead to its violation, laid out as a sequence diagram.
+ * It is plain JSON, and is stored in the trace's header as `RunInfo.explanation`.
+ *
+ *     columns     worker-2          etcd          worker-3
+ *     steps          |--- lock ------>|               |         a message, with its reply
+ *                 [partition]         |               |         a fault, with its extent
+ *                    |--- put ---x    |               |         a message that did not arrive
+ *                    |         [lease expired]        |         a service's event
+ *
+ * All times are true virtual time in nanoseconds. Credentials are already redacted. Every string may come
+ * from the program under test, so a renderer must escape it.
+ */
+import type { StructuredMessage } from '../base/message.ts';
+import type { SourceLine, Violation } from './violation.ts';
+
+/** Why a run failed. */
+export interface Explanation {
+  /** The name of the test, or of the scenario if the run is not part of a test. */
+  readonly test: string;
+  /** The run's seed. */
+  readonly seed: string;
+  /** The violation that is explained. */
+  readonly violation: Violation;
+  /** What the violated property guarantees. */
+  readonly guarantee: string;
+  /** The run's faults in time order, without the repairs that end them. */
+  readonly faults: readonly ExplainedFault[];
+  /** Whether the run was shrunk, and from how many faults. Absent if its faults may include irrelevant ones. */
+  readonly shrunk?: { readonly faultsBefore: number; readonly isMinimal: boolean };
+  /** The participants of `steps` and of `passing.steps`, from left to right. */
+  readonly columns: readonly ExplanationColumn[];
+  /** The steps in time order. The last one is the violation. */
+  readonly steps: readonly Step[];
+  /** The same run without the decisive fault. Absent if removing no single fault was found to make it pass. */
+  readonly passing?: PassingRun;
+  /** When the decisive fault causes the failure. Absent if it was not moved. */
+  readonly window?: FaultWindow;
+}
+
+/** A fault of the failing run. */
+export interface ExplainedFault {
+  /** The fault's kind, such as `partition`. */
+  readonly kind: string;
+  /** What it does, without its time. */
+  readonly label: StructuredMessage;
+  /** When it was injected. */
+  readonly atNs: number;
+  /** When it was repaired. Absent for a fault without a duration, or one that lasts to the end of the run. */
+  readonly endNs?: number;
+  /** Its event in the trace. */
+  readonly event: number;
+}
+
+/** A machine, a client, or all machines of a service. */
+export interface ExplanationColumn {
+  /** The name of the machine or client, or the service's key in `machines`. */
+  readonly name: string;
+  /** The lanes of the trace that it stands for. */
+  readonly lanes: readonly number[];
+}
+
+/** One row of the diagram. */
+export type Step = MessageStep | LocalStep | FaultStep | ViolationStep;
+
+/** What all steps have. */
+export interface StepBase {
+  /** When it happened. For a message, that is when it was sent. */
+  readonly atNs: number;
+  /** One line that describes it, without the names of its columns: `POST /orders`, `lease 5 expired`. */
+  readonly label: StructuredMessage;
+  /** The trace events behind it. The first is the one to select in the timeline. */
+  readonly events: readonly number[];
+  /** Whether the violation cites it. */
+  readonly isEvidence?: boolean;
+  /** The user's code that performed it. */
+  readonly source?: SourceExcerpt;
+}
+
+/** A request, a response or a datagram. */
+export interface MessageStep extends StepBase {
+  readonly kind: 'message';
+  /** The sender, as an index into `columns`. */
+  readonly from: number;
+  /** The receiver, as an index into `columns`. */
+  readonly to: number;
+  /** What the network did with it. */
+  readonly fate: MessageFate;
+  /** The response, if it is drawn in the same row. Otherwise a response is a step of its own. */
+  readonly reply?: { readonly label: StructuredMessage; readonly fate: MessageFate };
+  /** The request or datagram. Both steps of a call have it. */
+  readonly request?: Payload;
+  /** The response, if the receiver sent one. Both steps of a call have it. */
+  readonly response?: Payload;
+}
+
+/** Whether and when a message arrived. */
+export interface MessageFate {
+  /**
+   * - `delivered`: it arrived, and none of it was dropped
+   * - `delayed`: it arrived only after a retransmission, or after a fault had held it up
+   * - `lost`: it never arrived
+   */
+  readonly status: 'delivered' | 'delayed' | 'lost';
+  /** When it arrived. Absent if it was lost. */
+  readonly arrivedNs?: number;
+  /** What happened to it, as a phrase: `dropped by a partition`. Absent if it was simply delivered. */
+  readonly note?: StructuredMessage;
+}
+
+/** The content of a message. */
+export interface Payload {
+  /** The first line, such as `POST /orders` or `201 Created`. */
+  readonly title: string;
+  /** The headers as names and values, in the order in which they were sent. */
+  readonly headers?: readonly (readonly [string, string])[];
+  /** The start of the body, as text. */
+  readonly body?: string;
+  /** Whether the body is longer than `body`. */
+  readonly isTruncated?: boolean;
+}
+
+/** Something that happened on one machine or client. */
+export interface LocalStep extends StepBase {
+  /**
+   * - `log`: a line that a program logged, or a client's note
+   * - `service`: an event that a service reported, such as an expired lease or a new leader
+   * - `process`: a start, an exit, a crash or an uncaught error
+   * - `file`: a write, a sync or a rename, or data that a crash lost
+   * - `operation`: the start or the outcome of a client's operation, such as a timeout
+   */
+  readonly kind: 'log' | 'service' | 'process' | 'file' | 'operation';
+  /** Where it happened, as an index into `columns`. */
+  readonly column: number;
+  /** The complete text, if `label` abridges it. */
+  readonly text?: string;
+  /** The parsed fields of a log line, or an event's details. Each value is formatted as text. */
+  readonly fields?: readonly (readonly [string, string])[];
+}
+
+/** A fault. */
+export interface FaultStep extends StepBase {
+  readonly kind: 'fault';
+  /** Its index in `Explanation.faults`. */
+  readonly fault: number;
+  /** The columns that it affects. Empty if it affects all of them or none. */
+  readonly columns: readonly number[];
+  /** When it was repaired. See `ExplainedFault.endNs`. */
+  readonly endNs?: number;
+}
+
+/** The violation. Its label is the violation's message. */
+export interface ViolationStep extends StepBase {
+  readonly kind: 'violation';
+  /** The column of the process that failed. Absent for a property of the whole run. */
+  readonly column?: number;
+}
+
+/** A line of the user's code, with the lines around it. */
+export interface SourceExcerpt extends SourceLine {
+  /** The number of `lines[0]` in the file. */
+  readonly firstLine: number;
+  /** Empty if the file could not be read. */
+  readonly lines: readonly string[];
+}
+
+/** A run that differs from the failing one by a single fault, and passes. */
+export interface PassingRun {
+  /** The decisive fault, which this run lacks, as an index into `Explanation.faults`. */
+  readonly withoutFault: number;
+  /** Its steps that correspond to the failing run's. Their `events` are empty, because its trace is not kept. */
+  readonly steps: readonly Step[];
+  /** The steps of both runs, side by side. Each step of either run is in exactly one row, in order. */
+  readonly rows: readonly AlignedRow[];
+  /** Where a program first behaves differently. Absent if no such step is shown. */
+  readonly firstDifference?: { readonly row: number; readonly label: StructuredMessage };
+}
+
+/** A row of the comparison. It has a step of at least one run. */
+export interface AlignedRow {
+  /** An index into `Explanation.steps`. */
+  readonly failing?: number;
+  /** An index into `PassingRun.steps`. */
+  readonly passing?: number;
+  /** Whether both runs have the step, with the same outcome. */
+  readonly isSame: boolean;
+}
+
+/** The results of replays in which the decisive fault, with its repair, was moved in time. */
+export interface FaultWindow {
+  /** The fault, as an index into `Explanation.faults`. */
+  readonly fault: number;
+  /** The first time of the unbroken series of failing trials that includes the fault's own time. */
+  readonly fromNs: number;
+  /** The last time of that series. Nothing is known about the times between two trials. */
+  readonly toNs: number;
+  /** Every time that was tried, in ascending order, including the fault's own. */
+  readonly trials: readonly { readonly atNs: number; readonly fails: boolean }[];
+  /** States the window and what was tried, in one sentence. */
+  readonly label: StructuredMessage;
+}
