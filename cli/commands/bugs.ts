@@ -169,7 +169,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
     );
     for (const line of formatFooter(reproduce, written)) print(line);
   }
-  if (flags.open === true) openTimeline(written?.timeline ?? null);
+  if (flags.open === true) openReport(written?.report ?? null);
   return caught ? exitCodes.passed : exitCodes.failed;
 }
 
@@ -178,11 +178,11 @@ const openers: Readonly<Partial<Record<NodeJS.Platform, readonly string[]>>> = {
   win32: ['cmd', '/c', 'start', ''],
 };
 
-function openTimeline(timeline: string | null): void {
-  if (timeline === null) throw new UsageError('--open: no report was written. Remove --no-out.');
+function openReport(report: string | null): void {
+  if (report === null) throw new UsageError('--open: no report was written. Remove --no-out.');
   const [program = 'xdg-open', ...args] = openers[process.platform] ?? ['xdg-open'];
-  const child = spawn(program, [...args, timeline], { stdio: 'ignore', detached: true });
-  child.on('error', () => printError(`--open: ${program} was not found. Open ${timeline} in a browser.\n`));
+  const child = spawn(program, [...args, report], { stdio: 'ignore', detached: true });
+  child.on('error', () => printError(`--open: ${program} was not found. Open ${report} in a browser.\n`));
   child.unref();
 }
 

@@ -52,7 +52,7 @@ import { formatVerdict } from '../../sim/api/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readOpened, standardInput } from '../../sim/api/opened_file.ts';
 import { execute } from './run.ts';
-import { differenceLines, timelinePage } from '../../sim/api/run_files.ts';
+import { differenceLines, reportPage } from '../../sim/api/run_files.ts';
 
 interface CheckFlags extends RunFlags {
   readonly model?: string;
@@ -344,7 +344,7 @@ function writeTimeline(
   { file, recorded, result }: CheckedHistory,
 ): string | null {
   const run = historyTimeline(basename(file), recorded, result);
-  const html = run === null ? null : timelinePage(gzipSync(encodeRunFile(run)));
+  const html = run === null ? null : reportPage(gzipSync(encodeRunFile(run)));
   if (html === null) return null;
   const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
   writeFileSync(path, html);

@@ -8,7 +8,7 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { grouped } from '../../sim/api/format.ts';
 import { exitCodes, failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readRunFile, timelinePage } from '../../sim/api/run_files.ts';
+import { readRunFile, reportPage } from '../../sim/api/run_files.ts';
 
 const name = 'convert';
 
@@ -96,7 +96,7 @@ function gzippedLines(file: RunFile): Uint8Array[] {
 }
 
 function page(file: RunFile): string[] {
-  const text = timelinePage(gzipSync(encodeRunFile(file), { level: 6 }));
+  const text = reportPage(gzipSync(encodeRunFile(file), { level: 6 }));
   if (text === null) throw new UsageError('the viewer has not been built: run `npm run build` first.');
   return [text];
 }

@@ -32,7 +32,7 @@ const secretNames = anyName(
   /[^/]*\.(?:pem|key|p8|p12|pfx|ppk|jks|keystore|kdbx|tfvars|tfstate)(?:\.json)?/,
 );
 const versionControlNames = anyName(/\.(?:git|hg|svn|jj)/);
-const outputNames = anyName(/[^/]*\.d?etcd|timeline\.html/);
+const outputNames = anyName(/[^/]*\.d?etcd|report\.html/);
 
 // These are also ordinary words, so they do not apply to source code or to bundled dependencies.
 const secretDataNames = anyName(

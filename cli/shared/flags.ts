@@ -148,7 +148,7 @@ export interface OutputFlags {
 /** Defines `--out` and `--no-out`. `folder` is the default folder under runs/, as shown in the help. */
 export function outputOptions(folder: string): Option[] {
   return [
-    new Option('--out <DIR>', `folder for trace.detcd and timeline.html (default: runs/${folder})`),
+    new Option('--out <DIR>', `folder for trace.detcd and report.html (default: runs/${folder})`),
     new Option('--no-out', 'write no files'),
   ];
 }

@@ -65,9 +65,9 @@ export function formatFooter(reproduce: string | null, written: WrittenFiles | n
   const rows = reproduce === null ? [] : [formatRow('reproduce', reproduce)];
   if (written === null) return rows;
   const report =
-    written.timeline === null
+    written.report === null
       ? 'not written: run `npm run build` to build the viewer'
-      : pathToFileURL(written.timeline).href;
+      : pathToFileURL(written.report).href;
   return [...rows, formatRow('trace', written.trace), formatRow('report', report)];
 }
 

@@ -34,7 +34,7 @@ test('the CLI finds the bug, shrinks it to two rotations and writes a timeline',
   const shrink = detcd('shrink', file, '--seed', String(seed), '--out', 'shrunk');
   expect(shrink.status, shrink.stderr).toBe(0);
   expect(shrink.stdout).toContain('rotate the key of login');
-  expect(readFileSync(join(cwd, 'shrunk/timeline.html'), 'utf8')).toContain('<html');
+  expect(readFileSync(join(cwd, 'shrunk/report.html'), 'utf8')).toContain('<html');
   expect(replay(join(cwd, 'shrunk/trace.detcd'), logins)).toMatchObject({
     differences: [],
     violations: [{ id: property }],

@@ -96,7 +96,7 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
-   * Writes `trace.detcd` and `timeline.html` into `folder`, creating it if needed. Throws UsageError if that
+   * Writes `trace.detcd` and `report.html` into `folder`, creating it if needed. Throws UsageError if that
    * fails.
    */
   save(folder: string): WrittenFiles;

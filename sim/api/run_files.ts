@@ -1,6 +1,6 @@
 /**
  * Reads and writes a run's files: the trace (binary or JSON lines, optionally gzipped) and the self-contained
- * HTML timeline. Also formats trace events for the terminal.
+ * HTML report. Also formats trace events for the terminal.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -20,31 +20,37 @@ import { readOpened } from './opened_file.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 const traceFileName = 'trace.detcd';
-const timelineFileName = 'timeline.html';
+const reportFileName = 'report.html';
 const ownerFileName = '.owner';
 
 /** The paths of the files that `save` wrote. */ export interface WrittenFiles {
   /** The path of `trace.detcd`, which `replay` and `shrink` accept. */
   readonly trace: string;
-  /** The path of the HTML timeline, or null if the viewer has not been built. */
-  readonly timeline: string | null;
+  /** The path of the HTML report, or null if the viewer has not been built. */
+  readonly report: string | null;
 }
 
-/** Writes a run's gzipped trace and standalone timeline into `directory`, creating it if needed. */
+/** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */
 export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
   try {
     mkdirSync(directory, { recursive: true });
     const bytes = gzipSync(encodeRunFile(file), { level: 6 });
     const trace = join(directory, traceFileName);
     writeFileSync(trace, bytes);
-    const page = timelinePage(bytes);
-    if (page === null) return { trace, timeline: null };
-    const timeline = join(directory, timelineFileName);
-    writeFileSync(timeline, page);
-    return { trace, timeline };
+    const page = reportPage(bytes);
+    if (page === null) return { trace, report: null };
+    const report = join(directory, reportFileName);
+    writeFileSync(report, page);
+    return { trace, report };
   } catch (error) {
     throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);
   }
+}
+
+/** Returns the path of the report in a run's directory, if there is one. */
+export function reportIn(directory: string): string | undefined {
+  const path = join(directory, reportFileName);
+  return existsSync(path) ? path : undefined;
 }
 
 /**
@@ -78,7 +84,7 @@ const standalonePage = fileURLToPath(new URL('dist/viz/standalone.html', package
 const tracePlaceholder = '__DETCD_TRACE__';
 
 /** Returns the standalone viewer with a gzipped trace embedded, or null if the viewer has not been built. */
-export function timelinePage(trace: Uint8Array): string | null {
+export function reportPage(trace: Uint8Array): string | null {
   if (!existsSync(standalonePage)) return null;
   const page = readFileSync(standalonePage, 'utf8');
   const parts = page.split(tracePlaceholder);

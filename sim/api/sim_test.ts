@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { printOut } from '../../core/serve/host/printing.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
+import { messageOfError } from '../base/message.ts';
 import { isAnnotation } from '../faults/schedule.ts';
 import { inconclusiveReasons } from '../run/earned_pass.ts';
 import { fullySimulated } from '../run/process.ts';
@@ -16,7 +17,7 @@ import { shrink, ShrinkError } from '../search/shrink.ts';
 import { describeControlRun, describeShrunkRun } from '../search/shrunk_steps.ts';
 import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { Verdict } from '../trace/run_info.ts';
+import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import type { Violation } from '../trace/violation.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
@@ -33,9 +34,10 @@ import {
   seedOf,
   withStoredFaults,
 } from './regressions.ts';
-import { claimDirectory, writeRunFiles } from './run_files.ts';
+import { claimDirectory, reportIn, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { loadScenario } from './scenario_file.ts';
+import { recordOutcome, type TestOutcome } from './suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
 
@@ -94,8 +96,8 @@ const goalSeedsMin = 10;
 
 /**
  * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
- * then new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to
- * `runs/`. The test also fails if it is inconclusive: a property read only empty data, a kind of operation
+ * then new ones. The first seed that fails is added to that file and shrunk, and its report is written to
+ * `runs/`, where `index.html` lists all tests. The test also fails if it is inconclusive: a property read only empty data, a kind of operation
  * never succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws
  * UsageError if an option or the scenario is invalid.
  *
@@ -157,12 +159,17 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
     const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
+    const occurrence = count(declarationCounts, JSON.stringify([file, name]));
     declare(name, limitMs, async (testPath = file, fullName = name) => {
+      const record = (outcome: TestOutcome): void =>
+        recordOutcome(runsDirectory, { path: testPath, name: fullName, occurrence }, outcome);
+      record({ status: 'unfinished', summary: 'The test is still running, or its process was stopped.' });
       try {
         if (options.file !== undefined && runner !== 'jest')
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
-        await runSimTest(name, options, scenario, testPath, runner, fullName);
+        record({ status: 'passed', summary: await runSimTest(name, options, scenario, testPath, runner, fullName) });
       } catch (error) {
+        record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
         // Make the runner point at the user's test instead of this file.
         if (error instanceof SimTestError || error instanceof UsageError)
           error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
@@ -172,7 +179,27 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
   };
 }
 
-/** Runs the body of a `simTest` that is declared in `testPath`. Throws SimTestError. */
+const runsDirectory = 'runs';
+
+/** How often each test name has been declared in each file. */
+const declarationCounts = new Map<string, number>();
+
+/** Increments a counter, and returns its new value. */
+function count(counts: Map<string, number>, key: string): number {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+  return counts.get(key) ?? 0;
+}
+
+/** What the suite's index shows for an error. It is not a field, because test runners print those. */
+const outcomes = new WeakMap<Error, TestOutcome>();
+
+function errorWith(outcome: TestOutcome, message: string): SimTestError {
+  const error = new SimTestError(message);
+  outcomes.set(error, outcome);
+  return error;
+}
+
+/** Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError. */
 export async function runSimTest(
   name: string,
   options: SimTestOptions,
@@ -180,7 +207,7 @@ export async function runSimTest(
   testPath: string,
   runner: RunnerName = 'vitest',
   fullName = name,
-): Promise<void> {
+): Promise<string> {
   const scenarioFile = options.file === undefined ? undefined : findScenarioFile(options.file, testPath);
   // Jest's `require` cannot load ES modules, which a reload needs.
   const scenario =
@@ -203,15 +230,13 @@ export async function runSimTest(
     const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, fullName, corpus);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
-      if (problem === null && isSought(file.info.verdict, options)) return;
+      if (problem === null && isSought(file.info.verdict, options)) return `Seed ${seed} found the known bug.`;
       saveRegression(corpusFile, fullName, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
-      const [headline, ...details] =
-        problem === null
-          ? explainFailure(request, file, options, directoryFor(testPath, name, seed))
-          : problem;
+      const directory = problem === null ? directoryFor(testPath, name, seed) : '';
+      const [headline, ...details] = problem === null ? explainFailure(request, file, options, directory) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       if (request.faultSchedule !== undefined)
         lines.push(
@@ -221,7 +246,9 @@ export async function runSimTest(
       const named = scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null && request.faultSchedule === undefined)
         lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
-      throw new SimTestError(lines.join('\n'));
+      const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
+      const report = problem === null ? reportIn(directory) : undefined;
+      throw errorWith({ status, summary: `Seed ${seed}: ${headline}`, report }, lines.join('\n'));
     }
     results.push(resultOf(file, false, { wallMs: 0, endedMs: 0 }));
     for (const { goal, reached } of file.info.sometimes) if (reached) missed.delete(goal);
@@ -232,7 +259,8 @@ export async function runSimTest(
   const reasons = inconclusiveReasons(activitiesOf(results), isWhole ? 'test' : 'sample');
   if (reasons.length > 0) {
     const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
-    throw new SimTestError([`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'));
+    const summary = reasons.map(({ message }) => message).join('\n');
+    throw errorWith({ status: 'inconclusive', summary }, [`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'));
   }
   if (options.finds !== undefined)
     throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
@@ -241,7 +269,9 @@ export async function runSimTest(
   if (checksGoals && missed.size > 0) {
     throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
-  printOut(`PASSED  ${name}: ${plural(seeds.length, 'seed')}, ${summarizePass(results)}\n`);
+  const summary = `${plural(seeds.length, 'seed')}, ${summarizePass(results)}`;
+  printOut(`PASSED  ${name}: ${summary}\n`);
+  return summary;
 }
 
 function seedsFor({ seeds, from = 1 }: SimTestOptions, known: readonly string[]): readonly string[] {
@@ -365,15 +395,14 @@ const failureCounts = new Map<string, number>();
 /** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
 function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
-  failureCounts.set(key, (failureCounts.get(key) ?? 0) + 1);
   const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test'];
-  const preferred = join('runs', basename(testPath), `${words.join('-').slice(0, 80)}-${seed}`);
-  return claimDirectory(preferred, [key, failureCounts.get(key)]);
+  const preferred = join(runsDirectory, basename(testPath), `${words.join('-').slice(0, 80)}-${seed}`);
+  return claimDirectory(preferred, [key, count(failureCounts, key)]);
 }
 
 function writeTimeline(file: RunFile, directory: string): string {
-  const { trace, timeline } = writeRunFiles(directory, file);
-  return `timeline: ${pathToFileURL(timeline ?? trace).href}`;
+  const { trace, report } = writeRunFiles(directory, file);
+  return `report: ${pathToFileURL(report ?? trace).href}`;
 }
 
 function quoted(word: string): string {

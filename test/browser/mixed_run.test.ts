@@ -99,13 +99,13 @@ describePage('a run of several services', (stage) => {
     });
     await page.waitForSelector('.lane-label');
     const names = (await page.locator('.lane-name').allTextContents()).filter((name) => name !== '');
-    expect(names.join(' ')).toBe('faults n1 n2 n3 worker-1 worker-2 store-1 store-2 cache c1 c2');
+    expect(names.join(' ')).toBe('faults worker-1 worker-2 store-1 store-2 cache n1 n2 n3 c1 c2');
     expect(await labelOf(page, 'cache').innerText()).toMatch(/running$/);
-    expect(await labelOf(page, 'store-1').innerText()).toMatch(/leader t7$/);
+    expect(await labelOf(page, 'store-1').innerText()).toMatch(/leader e7$/);
     expect(await page.locator('.violation-text p').innerText()).toMatch(
       /^process\/no-failure: .*\(worker\.mjs:5\)$/,
     );
-    await page.getByRole('button', { name: /^Show it at / }).click();
+    await page.getByRole('button', { name: /^Show it$/ }).click();
     expect(await page.locator('.event-description').innerText()).toContain('worker-');
 
     const find = async (query: string): Promise<string> => {
@@ -115,7 +115,7 @@ describePage('a run of several services', (stage) => {
     };
     expect(await find('kind:fault evict')).toContain('fault: evict the keys of cache');
     const follower = await find('node:store-2 kind:role');
-    expect(follower).toContain('store-2 is follower of store-1 in term 7');
+    expect(follower).toContain('store-2 is follower of store-1 in epoch 7');
     expect(follower).not.toContain('commit index');
     expect(await find('node:n1 kind:commit')).toContain('commit index');
     expect(await find('node:worker-1 saved')).toMatch(/worker-1 at this moment\s+state\s+running/);

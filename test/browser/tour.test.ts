@@ -53,7 +53,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.locator('.violation summary').click();
 
     // Tutorial step 2: jump to where it happened.
-    const show = page.getByRole('button', { name: /^Show it at / });
+    const show = page.getByRole('button', { name: /^Show it$/ });
     expectQuoted(await show.innerText());
     await show.click();
     await drawn(page);

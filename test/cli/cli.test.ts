@@ -48,7 +48,7 @@ describe('detcd', () => {
     const digest = /digest ([0-9a-f]{16})/.exec(out)?.[1] ?? 'none';
     const repeated = detcd(...reproduce.split(' '), '--no-out', '--json');
     expect((JSON.parse(repeated.out) as { digest: string }).digest).toBe(digest);
-    const page = readFileSync(join(folder, 'first', 'timeline.html'), 'utf8');
+    const page = readFileSync(join(folder, 'first', 'report.html'), 'utf8');
     expect(page).toContain(readFileSync(join(folder, 'first', 'trace.detcd')).toString('base64'));
   });
 

@@ -14,7 +14,7 @@ const verdictLine = /^(?:PASSED|FAILED|INCONCLUSIVE) {2}/;
 
 /** The report as `detcd run` prints it when it has written its files. */
 function reportLines(info: RunInfo): string[] {
-  const footer = formatFooter('npx detcd run', { trace: 'trace.detcd', timeline: 'timeline.html' });
+  const footer = formatFooter('npx detcd run', { trace: 'trace.detcd', report: 'report.html' });
   return formatRunReport(info, { rows: [formatRow('took', '1 s')], footer }, (text) => text).split('\n');
 }
 

@@ -43,7 +43,7 @@ it('removes secrets and run output at any depth, and keeps source code with simi
     ...withContent(
       `.env .envrc a/b/.env.production a/PROD.ENV a/.npmrc .netrc a/id_ed25519 tls/server.key .aws/config
        a/.git/config gcp-credentials.json secrets/token terraform.tfstate node_modules/a/.env
-       runs/a.js a/runs/log.txt out/trace.detcd out/timeline.html default.etcd/member/wal
+       runs/a.js a/runs/log.txt out/trace.detcd out/report.html default.etcd/member/wal
        team/postgres/PG_VERSION team/postgres/base/1 prod.env.local prod.env.bak prod.env~ #.env#
        env.production server.key.old token.txt auth.json .mcp.json .sentryclirc .pg_service.conf
        local.settings.json`,

@@ -59,7 +59,7 @@ describe.each([
     await expect(
       runSimTest('a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
     ).rejects.toThrow(
-      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It reproduces without any fault[^]*timeline: file:/,
+      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It reproduces without any fault[^]*report: file:/,
     );
   });
 });

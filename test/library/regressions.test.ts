@@ -30,7 +30,7 @@ function service({
 
 let folder = '';
 const testPath = (): string => join(folder, 'store.test.ts');
-const runTest = (given: Scenario, seeds: number): Promise<void> =>
+const runTest = (given: Scenario, seeds: number): Promise<string> =>
   runSimTest('restarts', { seeds }, given, testPath());
 
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'detcd-regressions-'))));

@@ -69,13 +69,13 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe(
       'none of 2 seeds found scenario/check',
     );
-    expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*timeline: /);
+    expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*report: /);
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
 
   it('gives each failing test its own timeline, even if the names and seeds are equal', async () => {
     const messages = [await failureOf({ seeds: 3 }), await failureOf({ seeds: 3 })];
-    const [first, second] = messages.map((message) => /timeline: (.*)/.exec(message)?.[1]);
+    const [first, second] = messages.map((message) => /report: (.*)/.exec(message)?.[1]);
     expect(first).toContain('/runs/store.test.ts/all-is-well-3');
     expect(second).not.toBe(first);
   });

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { parseLiteral } from '../../sim/run/literals.ts';
+import { parseLiteral } from '../../sim/trace/literals.ts';
 import { Logs } from '../../sim/run/logs.ts';
 
 function logsOf(output: string): Logs {

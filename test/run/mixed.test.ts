@@ -154,7 +154,7 @@ it('a runtime written with the public exports can be swarmed, shrunk, replayed a
   const { info } = readRunFile(join(folder, 'small/trace.detcd'));
   expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
   expect(info.lanes[1]).toMatchObject({ name: 'ids', service: 'ids' });
-  expect(existsSync(join(folder, 'small/timeline.html'))).toBe(true);
+  expect(existsSync(join(folder, 'small/report.html'))).toBe(true);
   expect(detcdIn(folder, 'replay', 'small/trace.detcd', '--scenario', './coroutines.mjs').out).toContain(
     'identical to',
   );

@@ -11,6 +11,7 @@ import {
   syncSpan,
 } from './page_model.ts';
 import { TraceBuilder } from './trace_builder.ts';
+import { etcdLanes } from './lanes.ts';
 
 const ms = 1_000_000;
 const endNs = 1000 * ms;
@@ -24,7 +25,7 @@ describe('role spans', () => {
     const crash = builder.at(300, 1, 'crash', { mode: 1 });
     builder.at(500, 1, 'boot', { incarnation: 2 });
     builder.at(600, 1, 'role', { role: 0, term: 2, leader: 3 });
-    const life = memberLives(builder.trace, endNs).get(1);
+    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
     expect(
       life?.roles.map(({ startNs, endNs: end, role, term }) => [startNs / ms, end / ms, role, term]),
     ).toEqual([
@@ -34,7 +35,7 @@ describe('role spans', () => {
       [500, 600, Role.follower, 1],
       [600, 1000, Role.follower, 2],
     ]);
-    expect(life?.gaps).toEqual([{ startNs: 300 * ms, endNs: 500 * ms, event: crash, kind: 'down' }]);
+    expect(life?.gaps).toEqual([{ startNs: 300 * ms, endNs: 500 * ms, event: crash, kind: 'down', isClean: false }]);
   });
 
   it('keep the role under a pause, and end the pause with a crash', () => {
@@ -44,7 +45,7 @@ describe('role spans', () => {
     builder.at(200, 1, 'resume');
     const second = builder.at(300, 1, 'pause');
     const crash = builder.at(400, 1, 'crash');
-    const life = memberLives(builder.trace, endNs).get(1);
+    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
     expect(life?.gaps.map((gap) => [gap.kind, gap.event, gap.startNs / ms, gap.endNs / ms])).toEqual([
       ['paused', first, 100, 200],
       ['paused', second, 300, 400],
@@ -64,7 +65,7 @@ describe('a member at an event', () => {
     builder.at(10, 1, 'commit', { index: 7, term: 4 });
     const after = builder.at(11, 1, 'apply', { index: 6, revision: 3 });
     builder.at(12, 1, 'commit', { index: 8, term: 4 });
-    const life = memberLives(builder.trace, endNs).get(1);
+    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
     const progress = progressByLane(builder.trace).get(1);
     const at = (event: number): readonly unknown[] => {
       const state = memberStateAt(builder.trace, life, progress, event);

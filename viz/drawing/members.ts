@@ -3,6 +3,7 @@
  * shows the term. The data comes from model/members.ts.
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
+import { describeGap, describeTerm } from '../model/describe_event.ts';
 import { t } from '../model/text.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
 import { cross, fitText, hatch, LabelSlots, roundedRect, textWidth } from './pen.ts';
@@ -33,7 +34,7 @@ function drawSpan(frame: Frame, row: Row, span: RoleSpan): void {
   const seen = stretch(frame, span.startNs, span.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
-  const color = termColor(palette, span.term);
+  const color = span.role === Role.none ? palette.faint : termColor(palette, span.term);
   const height = bandHeight(span.role);
   const y = row.center - height / 2;
   const width = Math.max(1, seen.width);
@@ -66,6 +67,12 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
   const height = Math.min(26, row.height - 2);
   const y = row.center - height / 2;
   const width = Math.max(2, seen.width);
+  if (gap.isClean) {
+    context.fillStyle = palette.muted;
+    context.fillRect(seen.x, row.center - 7, 2.5, 14);
+    drawGapLabel(frame, row, seen, describeGap(frame.model, row.lane.id, gap), palette.muted);
+    return;
+  }
   if (gap.kind === 'paused') {
     context.fillStyle = alpha(palette.background, 0.55);
     context.fillRect(seen.x, y, width, height);
@@ -93,9 +100,9 @@ function drawGapLabel(
 ): void {
   const { context, palette } = frame;
   const start = Math.max(seen.x, 0) + 16;
-  if (Math.min(frame.width, seen.x + seen.width) - start < 52) return;
   const labelFont = font(11, 600);
   const width = textWidth(context, labelFont, label);
+  if (Math.min(frame.width, seen.x + seen.width) - start < Math.max(52, width)) return;
   context.font = labelFont;
   context.fillStyle = palette.background;
   roundedRect(context, start - 4, row.center - 8, width + 8, 16, 4);
@@ -144,9 +151,11 @@ function drawLeaderLabel(frame: Frame, row: Row, span: RoleSpan): void {
   const start = Math.max(0, seen.x) + 8;
   const room = Math.min(frame.width, seen.x + seen.width) - start - 6;
   const labelFont = font(11, 700);
-  const long = t`leader \u00b7 term ${span.term}`;
+  const term = describeTerm(frame.model, row.lane.id, span.term);
+  const long = term === '' ? t`leader` : `${t`leader`} \u00b7 ${term}`;
+  const short = term === '' ? '' : String(span.term);
   const measure = (text: string): number => textWidth(context, labelFont, text);
-  const text = measure(long) <= room ? long : measure(String(span.term)) <= room ? String(span.term) : '';
+  const text = measure(long) <= room ? long : measure(short) <= room ? short : '';
   if (fitText(text, room, measure) === '' && text === '') return;
   context.font = labelFont;
   context.fillStyle = inkOn(termColor(palette, span.term));

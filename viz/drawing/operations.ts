@@ -3,6 +3,7 @@
  * mark for each note that the workload recorded. The data comes from model/operations.ts and model/notes.ts.
  */
 import { Group } from '../model/messages.ts';
+import { formatLogLine } from '../model/notes.ts';
 import type { PathStep } from '../model/operation_path.ts';
 import { firstEndingAfter, isWrite, type Operation, Status } from '../model/operations.ts';
 import { type TimeIndex, visitColumns } from '../model/trace.ts';
@@ -338,7 +339,7 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
     if (ns < window.startNs || ns > window.endNs || nextNs - ns < 40 * frame.nsPerPixel) continue;
     const endNs = Math.min(nextNs, gaps.find(({ startNs }) => startNs >= ns)?.startNs ?? Infinity);
     const x = xOf(frame, ns) + 4;
-    const [line = ''] = model.trace.text(refs[at] as number, 1).split('\n');
+    const [line = ''] = formatLogLine(model.trace.text(refs[at] as number, 1)).split('\n');
     context.fillText(
       fitText(line, Math.min(width, xOf(frame, endNs)) - x - 4, (text) =>
         textWidth(context, labelFont, text),

@@ -39,6 +39,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { alpha, groupColor, inkOn, type Palette, termColor } from './theme.ts';
+import { describeTerm } from '../model/describe_event.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 
 interface Point {
@@ -453,17 +454,18 @@ export class Ring {
     const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
       startNs <= atNs && atNs <= endNs;
     const life = model.lives.get(lane.id);
-    const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
+    const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)];
     // In a leaderless system, such as gossip, do not label the machines as followers.
     const hasRoles =
       isEtcdMember(lane) ||
       model.machines.some(
         ({ id, group }) =>
-          group === lane.group && model.lives.get(id)?.roles.some((each) => each.role !== Role.follower),
+          group === lane.group && model.lives.get(id)?.roles.some((each) => each.role > Role.follower),
       );
     const role =
-      lane.kind === 'machine' || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
-    const state = gap ?? (span === undefined ? 'off' : (role ?? ''));
+      span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+    const away = gap?.isClean === true ? 'stopped' : gap?.kind;
+    const state = away ?? (span === undefined ? 'off' : (role ?? ''));
     const hasTerm = plain === null || plain === 'terms';
     return { state, term: hasTerm ? (span?.term ?? 0) : 0, sinceNs: span?.startNs ?? 0 };
   }
@@ -475,7 +477,7 @@ export class Ring {
     const discs = this.machines.map((machine) => {
       const { x: cx, y: cy } = this.placeOf(machine.id);
       const { state, term, sinceNs } = this.stateOf(machine);
-      const isAway = state === 'paused' || state === 'off';
+      const isAway = state === 'paused' || state === 'off' || state === 'stopped';
       const own = plain !== null && term === 0 ? groupColor(palette, Group.append) : termColor(palette, term);
       const color = state === 'down' ? palette.fault : isAway ? palette.faint : own;
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
@@ -516,11 +518,11 @@ export class Ring {
     const [{ x, y }, { radius }] = [this.placeOf(id), this.plan];
     // The text scales with the circle.
     const zoom = Math.max(1, radius / (plain === null ? 54 : 72));
-    const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, runs: t`running` };
+    const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, stopped: t`stopped`, runs: t`running` };
     const everyday: Record<string, string> = { leader: t`decides`, down: t`broken` };
     const known = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
     const caption = plain === 'glance' ? (everyday[state] ?? '') : known;
-    const termLabel = term === 0 ? '' : t`term ${term}`;
+    const termLabel = term === 0 ? '' : describeTerm(model, id, term);
     const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
     if (this.machines.length > detailedMax) this.write(String(id), x, y, radius, ink, 700);
     else if (plain === null) {

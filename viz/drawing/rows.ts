@@ -9,7 +9,7 @@ import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
-import { isMachine } from '../model/lanes.ts';
+import { machinesInOrder } from '../model/lanes.ts';
 
 /** A lane's position, in CSS pixels from the top of the unscrolled timeline. */
 export interface Row {
@@ -59,7 +59,7 @@ export function layOutRows(
   lower: readonly LowerLane[] = clientLanes(lanes),
   calls: ReadonlyMap<number, readonly LowerLane[]> = new Map(),
 ): Rows {
-  const members = lanes.filter(isMachine);
+  const members = machinesInOrder(lanes);
   const clients = lower;
   const worlds = lanes.filter((lane) => lane.kind === 'world');
   const fixed = worlds.length * worldHeight + (clients.length > 0 ? sectionGap : 0);
@@ -129,11 +129,10 @@ export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLa
 
 /**
  * Returns the rows that show each machine's outgoing calls, by the machine's lane id. A machine may need
- * several rows, because its program can have many calls in progress at once. The result is empty unless
- * operations are grouped by client.
+ * several rows, because its program can have many calls in progress at once.
  */
-export function callLanes(model: RunModel, which: LowerLanes): ReadonlyMap<number, readonly LowerLane[]> {
-  return which === 'clients' ? kept(callsOfRun, model, byMachine) : new Map();
+export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLane[]> {
+  return kept(callsOfRun, model, byMachine);
 }
 
 function kept<Lanes>(

@@ -1,12 +1,13 @@
 /** The timeline component. */
 import { axisTop, type ScaleLinear, scaleLinear, select, type Selection } from 'd3';
-import { Kind, roleNames } from '../../sim/trace/kinds.ts';
+import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import { describeGap, describeRole } from '../model/describe_event.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import type { Operation } from '../model/operations.ts';
-import { plainName, t, tickText, translated } from '../model/text.ts';
+import { t, tickText } from '../model/text.ts';
 import { yieldToBrowser } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
 import { densityAbove, detailFor, type Frame, manyEvents, tracesAbove, xOf } from './frame.ts';
@@ -16,7 +17,7 @@ import type { Pen } from './pen.ts';
 import { callLanes, layOutRows, lowerLanes, operationBarHeight, type Row, type Rows } from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
-import { isMachine } from '../model/lanes.ts';
+import { isEtcdMember, isMachine } from '../model/lanes.ts';
 
 const axisHeight = 30;
 /**
@@ -107,7 +108,7 @@ export class Timeline {
     this.width = Math.max(50, stage.clientWidth);
     this.height = Math.max(50, stage.clientHeight - axisHeight);
     const { model, lowerLanes: shown } = this.session;
-    this.rows = layOutRows(model.info.lanes, this.height, lowerLanes(model, shown), callLanes(model, shown));
+    this.rows = layOutRows(model.info.lanes, this.height, lowerLanes(model, shown), callLanes(model));
     const ratio = Math.min(2, devicePixelRatio || 1);
     this.canvas.width = Math.round(this.width * ratio);
     this.canvas.height = Math.round(this.height * ratio);
@@ -267,10 +268,10 @@ function selectionMark(frame: Frame): Mark | null {
   if (selected < 0) return null;
   const noted = noteLane(model.trace, model.info.lanes, selected);
   const lane = noted < 0 ? (model.trace.lanes[selected] as number) : noted;
-  const row = frame.rows.byLane.get(lane) ?? rowOfKey(frame);
-  if (row === undefined) return null;
-  const x = xOf(frame, model.trace.timesNs[selected] as number);
   const operation = operationOf(frame);
+  const row = (operation && trackOf(frame, operation)) ?? frame.rows.byLane.get(lane);
+  if (row === undefined) return null;
+  const x = xOf(frame, operation?.startNs ?? (model.trace.timesNs[selected] as number));
   if (operation !== undefined) {
     const height = operationBarHeight(row) + 8;
     const end = xOf(frame, operation.endNs);
@@ -288,14 +289,14 @@ function selectionMark(frame: Frame): Mark | null {
   return { x: x - 6, y: middle - height / 2 - frame.scrollY, width: 12, height };
 }
 
-/** Returns the selected operation's row when operations are grouped by key. */
-function rowOfKey({ model, rows, selected }: Frame): Row | undefined {
+/** Returns the row of an operation that is not drawn on its lane: a machine's call, or one grouped by key. */
+function trackOf({ model, rows }: Frame, { invokeEvent }: Operation): Row | undefined {
   const { invokeEvents } = model.operations.columns;
-  return rows.list.find(({ track }) => track?.rows.some((row) => invokeEvents[row] === selected));
+  return rows.list.find(({ track }) => track?.rows.some((row) => invokeEvents[row] === invokeEvent));
 }
 
 function operationOf({ model, selected }: Frame): Operation | undefined {
-  return model.trace.kinds[selected] === Kind.invoke
+  return model.trace.kinds[selected] === Kind.invoke || model.trace.kinds[selected] === Kind.return
     ? model.operations.byId(model.trace.arg(selected, 0))
     : undefined;
 }
@@ -417,9 +418,9 @@ export function stateText(row: Row, atNs: number, session: Session): string {
   const gap = life.gaps.find(
     ({ startNs, endNs }) => startNs <= atNs && (endNs > atNs || endNs >= durationNs),
   );
-  if (gap !== undefined) return translated(gap.kind);
+  if (gap !== undefined) return describeGap(session.model, row.lane.id, gap);
   const span = spanAt(life.roles, Math.min(atNs, durationNs - 1));
   if (span === undefined) return '';
-  if (row.lane.kind === 'machine') return t`running`;
-  return `${translated(plainName(roleNames[span.role] ?? ''))} t${span.term}`;
+  if (isEtcdMember(row.lane)) return `${describeRole(span)} t${span.term}`;
+  return span.term === 0 ? describeRole(span) : `${describeRole(span)} e${span.term}`;
 }

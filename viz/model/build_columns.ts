@@ -6,9 +6,9 @@ import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
-import { cutSpans, flagEvents, withRecovery } from './faults.ts';
+import { appliedFaults, cutSpans, flagEvents } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
-import { messageTable, trafficByLane } from './messages.ts';
+import { messageTable, ownGroupOf, trafficByLane } from './messages.ts';
 import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
@@ -56,11 +56,11 @@ const sendTo = argument('send', 'to');
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const trace = placed(info, columns);
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
-  const messages = messageTable(trace, durationNs);
+  const messages = messageTable(trace, durationNs, ownGroupOf(info.lanes));
   yield;
   const traffic = trafficByLane(messages, trace.timesNs);
   yield;
-  const lives = memberLives(trace, durationNs);
+  const lives = memberLives(trace, info.lanes, durationNs);
   const progress = progressByLane(trace);
   yield;
   const rare = rareEvents(trace, messages);
@@ -80,7 +80,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     syncs: diskWork(trace, durationNs),
     flagged,
     notes: clientNotes(trace, info.lanes),
-    cuts: cutSpans(withRecovery(info.faultSchedule, trace), info.lanes, durationNs),
+    cuts: cutSpans(appliedFaults(trace), info.lanes, durationNs),
     rare,
     byKind: byKindOf(trace),
   };

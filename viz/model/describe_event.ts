@@ -11,11 +11,13 @@ import {
   roleNames,
   textArguments,
 } from '../../sim/trace/kinds.ts';
-import { spanAt } from './members.ts';
-import { describeMessageRow, typeOf } from './messages.ts';
-import { clientNote, describeNote } from './notes.ts';
+import { isEtcdMember } from './lanes.ts';
+import { type GapSpan, Role, type RoleSpan, spanAt } from './members.ts';
+import { describeMessageRow, isOwn, typeOf } from './messages.ts';
+import { clientNote, describeNote, formatLogLine } from './notes.ts';
 import { isSuccessfulGet, fieldsOf, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
+import { eventsOf } from './trace.ts';
 import { plainName, t, translated, translatedMessage } from './text.ts';
 
 export function laneName(model: RunModel, lane: number): string {
@@ -33,7 +35,7 @@ export function describeTraceEvent(model: RunModel, event: number): string {
   const arg = (position: number): number => trace.arg(event, position);
   switch (trace.kinds[event]) {
     case Kind.boot:
-      return arg(0) > 1 ? t`${lane} starts again (start ${arg(0)})` : t`${lane} starts`;
+      return isRestart(model, event) ? t`${lane} starts again` : t`${lane} starts`;
     case Kind.recovered:
       return t`${lane} recovered ${arg(0)} entries from its log${arg(3) > 0 ? t` after its snapshot at ${arg(3)}` : ''}, commit ${arg(1)}${arg(2) > 0 ? t`; ${arg(2)} bytes of torn tail cut off` : ''}`;
     case Kind.crash:
@@ -43,7 +45,7 @@ export function describeTraceEvent(model: RunModel, event: number): string {
     case Kind.resume:
       return t`${lane} resumes`;
     case Kind.stopped:
-      return t`${lane} shuts down cleanly`;
+      return isOfEtcd(model, trace.lanes[event] as number) ? t`${lane} shuts down cleanly` : t`${lane} exits with code 0`;
     case Kind.failed:
       return t`${lane} failed: ${trace.text(event, 0)}`;
     default:
@@ -55,14 +57,46 @@ export function describeTraceEvent(model: RunModel, event: number): string {
   }
 }
 
+function isRestart({ trace }: RunModel, boot: number): boolean {
+  return eventsOf(trace, 'boot').some((event) => event < boot && trace.lanes[event] === trace.lanes[boot]);
+}
+
+function isOfEtcd({ info }: RunModel, lane: number): boolean {
+  const declared = info.lanes[lane];
+  return declared !== undefined && isEtcdMember(declared);
+}
+
+/** Names the state of a machine that is not running: "paused", "down", "stopped" or "exited with 0". */
+export function describeGap(model: RunModel, lane: number, { kind, isClean }: GapSpan): string {
+  if (!isClean) return translated(kind);
+  return isOfEtcd(model, lane) ? t`stopped` : t`exited with 0`;
+}
+
+/** Names a running machine's role, or says "running" if it has none. */
+export function describeRole({ role }: Pick<RoleSpan, 'role'>): string {
+  return role === Role.none ? t`running` : translated(plainName(roleNames[role] ?? t`role ${role}`));
+}
+
+/** Describes a term, such as "term 3". Outside Raft it is an epoch, and '' if the process has published none. */
+export function describeTerm(model: RunModel, lane: number, term: number): string {
+  if (isOfEtcd(model, lane)) return t`term ${term}`;
+  return term === 0 ? '' : t`epoch ${term}`;
+}
+
+/** Describes a running machine's state, such as "follower of n1 in term 3". */
+function describeStatus(model: RunModel, lane: number, status: Pick<RoleSpan, 'role' | 'term' | 'leader'>): string {
+  const leader = status.leader > 0 && status.role !== Role.leader ? t` of ${laneName(model, status.leader)}` : '';
+  const term = describeTerm(model, lane, status.term);
+  return `${describeRole(status)}${leader}${term === '' ? '' : t` in ${term}`}`;
+}
+
 function describeRaftEvent(model: RunModel, event: number, lane: string): string | null {
   const { trace } = model;
   const arg = (position: number): number => trace.arg(event, position);
   switch (trace.kinds[event]) {
     case Kind.role: {
-      const role = translated(plainName(roleNames[arg(0)] ?? t`role ${arg(0)}`));
-      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? t` of ${laneName(model, arg(2))}` : '';
-      return t`${lane} is ${role}${leader} in term ${arg(1)}`;
+      const status = { role: arg(0), term: arg(1), leader: arg(2) };
+      return t`${lane} is ${describeStatus(model, trace.lanes[event] as number, status)}`;
     }
     case Kind.vote:
       return arg(1) === 0
@@ -157,7 +191,7 @@ function describeOtherEvent(model: RunModel, event: number, lane: string): strin
       return t`${lane} receives ${events} on watch ${trace.arg(event, 0)}, up to revision ${trace.arg(event, 1)}`;
     }
     case Kind.log:
-      return t`${lane} logs (${logLevelNames[trace.arg(event, 0)] ?? ''}): ${trace.text(event, 1)}`;
+      return t`${lane} logs (${logLevelNames[trace.arg(event, 0)] ?? ''}): ${formatLogLine(trace.text(event, 1))}`;
     default:
       return `${lane}: ${translated(plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event'))}`;
   }
@@ -177,7 +211,7 @@ export function describeOperationById(model: RunModel, id: number): string {
 export function describeRequestAndResult(model: RunModel, operation: Operation): string {
   const took = formatShortDuration(operation.endNs - operation.startNs);
   const outcome = isSuccessfulGet(operation) ? ` ${operation.result}` : `: ${translated(operation.result)}`;
-  const result = operation.result === '' ? t`, no response` : t`${outcome}, after ${took}`;
+  const result = operation.returnEvent < 0 ? t`, no response` : t`${outcome}, after ${took}`;
   const order =
     operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';
   return `${laneName(model, operation.lane)}: ${operation.label}${result}${order}`;
@@ -197,16 +231,11 @@ export function describeSpan(model: RunModel, lane: number, atNs: number, name: 
   const life = model.lives.get(lane);
   const gap = life?.gaps.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
   if (gap !== undefined)
-    return t`${name} is ${translated(gap.kind)} for ${formatShortDuration(gap.endNs - gap.startNs)}`;
+    return t`${name} is ${describeGap(model, lane, gap)} for ${formatShortDuration(gap.endNs - gap.startNs)}`;
   const span = life && spanAt(life.roles, atNs);
   if (span === undefined) return t`${name} has not started`;
-  const role = translated(plainName(roleNames[span.role] ?? ''));
-  const leader =
-    span.leader > 0 && roleNames[span.role] !== 'leader' ? t` of ${laneName(model, span.leader)}` : '';
-  const cut = describePartition(model, lane, atNs);
-  if (model.info.lanes[lane]?.kind === 'machine')
-    return t`${name} is ${t`running`} for ${formatShortDuration(span.endNs - span.startNs)}` + cut;
-  return t`${name} is ${role}${leader} in term ${span.term} for ${formatShortDuration(span.endNs - span.startNs)}${cut}`;
+  const lasts = formatShortDuration(span.endNs - span.startNs);
+  return t`${name} is ${describeStatus(model, lane, span)} for ${lasts}` + describePartition(model, lane, atNs);
 }
 
 function describePartition(model: RunModel, lane: number, atNs: number): string {
@@ -227,7 +256,13 @@ export function argumentRows(model: RunModel, event: number): (readonly [string,
   const schema = kindSchemas[trace.kinds[event] as number];
   if (schema === undefined) return [];
   const args: readonly string[] = schema.args;
+  // Other messages share the layout of Raft's, but leave Raft's arguments empty.
+  const isOwnSend = trace.kinds[event] === Kind.send && isOwn(trace.arg(event, at('send', 'type')));
   return args.flatMap((name, position) => {
+    if (isOwnSend && !['to', 'type', 'bytes'].includes(name)) return [];
+    if (name === 'revision' && trace.kinds[event] === Kind.return && trace.arg(event, position) === 0) return [];
+    if (name === 'term' && !isOfEtcd(model, trace.lanes[event] as number))
+      return trace.arg(event, position) === 0 ? [] : [[t`epoch`, String(trace.arg(event, position))] as const];
     const text = (): string => trace.text(event, position);
     const fields = name === 'text' && text().startsWith('{') ? Object.entries(fieldsOf(text())) : [];
     if (fields.length > 0)

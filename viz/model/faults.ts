@@ -5,6 +5,7 @@
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { clientNote } from './notes.ts';
+import { fieldsOf } from './operations.ts';
 import { eventsOf, type TraceView } from './trace.ts';
 import { isMachine } from './lanes.ts';
 import type { Lane } from '../../sim/base/lane.ts';
@@ -21,17 +22,13 @@ export function flagEvents(trace: TraceView): Int32Array {
 }
 
 /**
- * Returns the fault schedule plus the `heal` that starts the recovery phase. That `heal` is recorded in the
- * trace, but not in the schedule.
+ * Returns every fault that the run applied, at the time at which it took effect. Unlike the fault schedule,
+ * this includes the repairs of the recovery phase.
  */
-export function withRecovery(
-  schedule: readonly ScheduledFault[],
-  trace: TraceView,
-): readonly ScheduledFault[] {
-  const heal = JSON.stringify({ kind: 'heal' });
-  const event = eventsOf(trace, 'fault').findLast((each) => trace.text(each, 0) === heal);
-  const atNs = trace.timesNs[event ?? -1] ?? 0;
-  return atNs > (schedule.at(-1)?.atNs ?? 0) ? [...schedule, { atNs, kind: 'heal' }] : schedule;
+export function appliedFaults(trace: TraceView): readonly ScheduledFault[] {
+  return [...eventsOf(trace, 'fault')].map(
+    (event) => ({ ...fieldsOf(trace.text(event, 0)), atNs: trace.timesNs[event] }) as ScheduledFault,
+  );
 }
 
 /**
@@ -55,7 +52,7 @@ export interface CutSpan {
 
 type LinkState = 'partition' | 'hold';
 
-/** Replays the fault schedule to find the partitions between machines. */
+/** Replays the faults to find the partitions between machines. */
 export function cutSpans(
   faultSchedule: readonly ScheduledFault[],
   lanes: readonly Lane[],
@@ -103,8 +100,10 @@ function changeLinks(links: Map<number, LinkState>, change: ScheduledFault, memb
   if (change.kind !== 'partition' && change.kind !== 'hold' && change.kind !== 'release') return false;
   // A fault that affects only some message types is shown as a flag, but is not drawn as a partition.
   if (change.kind !== 'release' && change.only !== undefined) return false;
-  for (const from of change.from) {
-    for (const to of change.to) {
+  // The faults come from an untrusted file, and have not been validated yet.
+  if (!Array.isArray(change.from) || !Array.isArray(change.to)) return false;
+  for (const from of change.from as readonly number[]) {
+    for (const to of change.to as readonly number[]) {
       if (from === to || from > members || to > members) continue;
       const link = from * linkStride + to;
       if (change.kind === 'release') links.delete(link);

@@ -14,6 +14,14 @@ export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
   return kind === 'member' && service === 'etcd';
 }
 
+/**
+ * Returns the machines in the order in which they are drawn. etcd's members come last, because in a mixed run
+ * the other machines are the code under test.
+ */
+export function machinesInOrder(lanes: readonly Lane[]): Lane[] {
+  return lanes.filter(isMachine).toSorted((a, b) => Number(isEtcdMember(a)) - Number(isEtcdMember(b)));
+}
+
 /** Whether the run has clients that can send etcd requests. */
 export function hasEtcdClients(lanes: readonly Lane[]): boolean {
   const [client, member] = [lanes.find(({ kind }) => kind === 'client'), lanes.find(isEtcdMember)];

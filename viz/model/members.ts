@@ -2,12 +2,15 @@
  * Derives each member's history: its roles and terms, when it was down or paused, and its commit and applied
  * indexes. drawing/members.ts draws it.
  */
+import type { Lane } from '../../sim/base/lane.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { isEtcdMember } from './lanes.ts';
 import { byLane, eventsOf, lowerBound, type TraceView } from './trace.ts';
 
-export const Role = { follower: 0, preCandidate: 1, candidate: 2, leader: 3, learner: 4 } as const;
+/** The indexes of `roleNames`. `none` is for a running process that has not published a role. */
+export const Role = { none: -1, follower: 0, preCandidate: 1, candidate: 2, leader: 3, learner: 4 } as const;
 
-/** A time range in which a member's role, term and leader stay the same. */
+/** A time range in which a machine runs, and its role, term and leader stay the same. */
 export interface RoleSpan {
   readonly startNs: number;
   readonly endNs: number;
@@ -24,6 +27,8 @@ export interface GapSpan {
   readonly endNs: number;
   readonly event: number;
   readonly kind: 'down' | 'paused';
+  /** Whether the process is down because it exited with code 0, which is no failure. */
+  readonly isClean: boolean;
 }
 
 export interface MemberLife {
@@ -49,20 +54,21 @@ class LifeBuilder {
     this.current = { startNs: atNs, event, role, term, leader };
   }
 
-  boot(event: number, atNs: number): void {
+  boot(event: number, atNs: number, isRaft: boolean): void {
     this.endDown(atNs);
-    // Until its next role event, assume that a restarted member is a follower in its last term.
-    this.enter(event, atNs, Role.follower, this.lastTerm, 0);
+    // Raft starts as a follower in its last term. Any other process has only the role that it publishes.
+    if (isRaft) this.enter(event, atNs, Role.follower, this.lastTerm, 0);
+    else this.enter(event, atNs, Role.none, 0, 0);
   }
 
-  stop(event: number, atNs: number): void {
+  stop(event: number, atNs: number, isClean: boolean): void {
     this.leave(atNs);
     this.resume(atNs);
-    if (this.down === null) this.down = { startNs: atNs, event, kind: 'down' };
+    if (this.down === null) this.down = { startNs: atNs, event, kind: 'down', isClean };
   }
 
   pause(event: number, atNs: number): void {
-    if (this.paused === null) this.paused = { startNs: atNs, event, kind: 'paused' };
+    if (this.paused === null) this.paused = { startNs: atNs, event, kind: 'paused', isClean: false };
   }
 
   resume(atNs: number): void {
@@ -94,7 +100,7 @@ class LifeBuilder {
  * Returns each machine's history by lane id: its roles over time, and the periods in which it was down or
  * paused.
  */
-export function memberLives(trace: TraceView, endOfRunNs: number): ReadonlyMap<number, MemberLife> {
+export function memberLives(trace: TraceView, declared: readonly Lane[], endOfRunNs: number): ReadonlyMap<number, MemberLife> {
   const builders = new Map<number, LifeBuilder>();
   const { kinds, lanes, timesNs } = trace;
   for (const i of eventsOf(trace, 'role', 'boot', 'crash', 'failed', 'stopped', 'pause', 'resume')) {
@@ -108,14 +114,19 @@ export function memberLives(trace: TraceView, endOfRunNs: number): ReadonlyMap<n
     }
     if (kind === Kind.role)
       builder.enter(i, atNs, trace.arg(i, roleArg), trace.arg(i, termArg), trace.arg(i, leaderArg));
-    else if (kind === Kind.boot) builder.boot(i, atNs);
+    else if (kind === Kind.boot) builder.boot(i, atNs, isEtcdMember(declared[lane] as Lane));
     else if (kind === Kind.pause) builder.pause(i, atNs);
     else if (kind === Kind.resume) builder.resume(atNs);
-    else builder.stop(i, atNs);
+    else builder.stop(i, atNs, kind === Kind.stopped);
   }
   const lives = new Map<number, MemberLife>();
   for (const [lane, builder] of builders) lives.set(lane, builder.finish(endOfRunNs));
   return lives;
+}
+
+/** Whether the machine has a role, such as leader or follower, at any time in the run. */
+export function hasRoles(life: MemberLife | undefined): boolean {
+  return life?.roles.some(({ role }) => role !== Role.none) ?? false;
 }
 
 /** The span that holds `atNs`, or undefined. Spans are sorted and do not overlap. */

@@ -12,6 +12,8 @@
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, dropReasons, Kind, customMessageTypes } from '../../sim/trace/kinds.ts';
+import type { Lane } from '../../sim/base/lane.ts';
+import { isEtcdMember } from './lanes.ts';
 import { translatable, t, translated } from './text.ts';
 import { type Effects, eventsOf, grouped, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
 
@@ -126,7 +128,15 @@ interface Ends {
 const sendTo = argument('send', 'to');
 const sendType = argument('send', 'type');
 
-export function messageTable(trace: TraceView, endOfRunNs: number): MessageTable {
+/**
+ * Returns the group, and so the colour, of the messages that programs and custom services send. Next to etcd
+ * they must not look like Raft's appends.
+ */
+export function ownGroupOf(lanes: readonly Lane[]): number {
+  return lanes.some(isEtcdMember) ? Group.client : Group.append;
+}
+
+export function messageTable(trace: TraceView, endOfRunNs: number, ownGroup: number = Group.append): MessageTable {
   const ends = findEnds(trace);
   const sends = eventsOf(trace, 'send', 'requestSend', 'responseSend');
   const rows = sends.length + ends.extra;
@@ -158,6 +168,7 @@ export function messageTable(trace: TraceView, endOfRunNs: number): MessageTable
   for (let i = 0; i < rows; i++) {
     latest = Math.max(latest, table.endNs[i] as number);
     table.latestEndNs[i] = latest;
+    if (isOwn(table.types[i] as number)) table.groups[i] = ownGroup;
   }
   return { ...table, typicalFlightNs: typicalFlight(table) };
 }
@@ -364,7 +375,8 @@ const reasonLabels: Readonly<Record<string, string>> = {
   reset: translatable('its connection was reset'),
 };
 
-const isOwn = (type: number): boolean => type >= customMessageTypes.first;
+/** Whether a program or a custom service named this message type. */
+export const isOwn = (type: number): boolean => type >= customMessageTypes.first;
 
 /** Returns a short arrow label, such as "append 12 +3", "vote? term 4" or "op 17". */
 export function messageChip(

@@ -3,7 +3,9 @@
  * out which client's lane should show each one. drawing/operations.ts draws them.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
+import { parseLogLine } from '../../sim/trace/log_formats.ts';
 import type { Lane } from '../../sim/base/lane.ts';
+import { formatValue } from './operations.ts';
 import { plainName, t } from './text.ts';
 import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
@@ -52,6 +54,18 @@ export function noteLane(trace: TraceView, lanes: readonly Lane[], event: number
   if (trace.kinds[event] !== Kind.note) return -1;
   const [, client] = shape.exec(trace.text(event, 0)) ?? [];
   return lanes.find(({ kind, name }) => kind === 'client' && name === client)?.id ?? -1;
+}
+
+/** The fields that JSON loggers add to every line. */
+const loggerFields = new Set(['level', 'time', 'timestamp', 'pid', 'hostname', 'v', 'msg', 'message']);
+
+/** Formats a JSON log line as its message and its own fields: `paid order=7`. Other lines are unchanged. */
+export function formatLogLine(text: string): string {
+  if (!text.startsWith('{"')) return text;
+  const { message, fields } = parseLogLine(text, undefined, () => []);
+  if (message.startsWith('{')) return text;
+  const own = Object.entries(fields).filter(([name, value]) => !loggerFields.has(name) && value !== message);
+  return [message, ...own.map(([name, value]) => `${name}=${formatValue(value)}`)].join(' ');
 }
 
 const valuesMax = 7;

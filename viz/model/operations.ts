@@ -392,7 +392,7 @@ function formatResult(kind: number, status: number, response: Fields): string {
     succeeded?: unknown;
     description?: unknown;
   };
-  const reason = fields.error ?? fields.message ?? fields.value;
+  const reason = fields.error ?? fields.message ?? fields.value ?? fields.description;
   if (statusNames[status] !== 'ok') {
     const verb = statusNames[status] === 'fail' ? translatable('failed') : translatable('unknown');
     return typeof reason === 'string' && reason !== '' ? `${verb}: ${reason}` : verb;
@@ -406,7 +406,7 @@ function formatResult(kind: number, status: number, response: Fields): string {
     case 'compareAndSwap':
       return flag === false ? translatable('not swapped') : translatable('swapped');
     default:
-      return typeof fields.description === 'string' ? fields.description : translatable('done');
+      return typeof fields.description === 'string' && fields.description !== '' ? fields.description : translatable('done');
   }
 }
 

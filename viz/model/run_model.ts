@@ -5,7 +5,7 @@ import type { Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
 import { type Flag, flagsOf, withViolations } from './flags.ts';
-import type { LaneProgress, MemberLife } from './members.ts';
+import { hasRoles, type LaneProgress, type MemberLife } from './members.ts';
 import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
@@ -53,6 +53,11 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
   readonly clients: readonly Lane[];
   readonly operations: OperationTable;
   readonly effects: Effects;
+}
+
+/** Whether any machine of the run has a role, so that there can be leaders and elections. */
+export function hasElections({ members, lives }: RunModel): boolean {
+  return members.length > 0 || [...lives.values()].some(hasRoles);
 }
 
 export function modelOfColumns(columns: RunColumns): RunModel {

@@ -7,6 +7,7 @@ import type { RareSort } from '../model/rare.ts';
 import { translatable } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { nextLanes } from '../panels/lane_choice.ts';
+import { machinesInOrder } from '../model/lanes.ts';
 import { showViolation } from '../panels/violation_panel.ts';
 
 /** A keyboard shortcut. The help dialog is generated from the same table. */
@@ -319,7 +320,7 @@ function eventOnOtherLane(session: Session, direction: Direction): number {
   if (selected < 0) return adjacentEvent(session, direction);
   const order = [
     ...model.info.lanes.filter(({ kind }) => kind === 'world'),
-    ...model.machines,
+    ...machinesInOrder(model.info.lanes),
     ...model.clients,
   ].map(({ id }) => id);
   let at = order.indexOf(lanes[selected] as number);

@@ -1,9 +1,9 @@
-/** The header and legend above the timeline. */
+/** The header above the timeline. */
 import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { groupNames } from '../model/messages.ts';
+import { hasElections } from '../model/run_model.ts';
 import { formatCount, t, translated } from '../model/text.ts';
 
 interface HeaderActions {
@@ -54,7 +54,7 @@ function counts(session: Session): HTMLElement {
   const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
     const { info, durationNs, trace, machines } = session.model;
-    const isOneCluster = machines.every(
+    const isOneCluster = hasElections(session.model) && machines.every(
       (lane) => lane.kind === 'member' && lane.group === machines[0]?.group,
     );
     list.replaceChildren(
@@ -65,7 +65,7 @@ function counts(session: Session): HTMLElement {
       stat(t`virtual time`, formatShortDuration(durationNs)),
       stat(t`events`, formatCount(trace.length)),
       stat(t`lost`, formatCount(info.summary.messages.dropped)),
-      stat(t`elections`, String(info.summary.elections)),
+      ...(hasElections(session.model) ? [stat(t`elections`, String(info.summary.elections))] : []),
     );
   };
   session.onChange((change) => change === 'model' && render());
@@ -119,107 +119,4 @@ export function logo(): HTMLElement {
   const element = h('span', { class: 'logo' }, h('b', {}, 'detcd'));
   element.prepend(mark);
   return element;
-}
-
-interface LegendEntry {
-  readonly label: string;
-  readonly mark: readonly Element[];
-}
-
-const markWidth = 30;
-
-function entry(label: string, ...mark: readonly Element[]): LegendEntry {
-  return { label, mark };
-}
-
-function rect(y: number, height: number, name: string): Element {
-  return svg('rect', { x: 1, y, width: 28, height, rx: 2, class: name });
-}
-
-/**
- * Draws the legend's sample of a role's band. It uses three different colours, because on the timeline the
- * colour shows the term and not the role.
- */
-function inTerms(y: number, height: number, name: string): Element[] {
-  return [0, 1, 2].map((term) =>
-    svg('rect', {
-      x: 1 + 9.5 * term,
-      y,
-      width: 9,
-      height,
-      rx: 1,
-      class: name,
-      style: `--term: var(--term-${term})`,
-    }),
-  );
-}
-
-function arrow(name: string, open: boolean): Element[] {
-  return [
-    svg('path', { d: 'M2 8 H22', class: `stroke ${name}` }),
-    svg('path', { d: 'M28 8 L20 4 L20 12 Z', class: open ? `stroke open ${name}` : `fill ${name}` }),
-  ];
-}
-
-const crossPath = 'M11 4 L19 12 M19 4 L11 12';
-
-/** Renders the legend. The timeline shows the `common` entries, and the help dialog shows `all`. */
-export function legend(extent: 'common' | 'all'): HTMLElement {
-  const roles: LegendEntry[] = [
-    entry(t`leader`, ...inTerms(2, 12, 'term-solid')),
-    entry(t`candidate`, ...inTerms(4, 8, 'term-hatch')),
-    entry(t`follower`, ...inTerms(6, 4, 'term-pale')),
-    ...(extent === 'all' ? [entry(t`paused`, rect(2, 12, 'paused'))] : []),
-    entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
-  ];
-  const messages = groupNames.map((name) => entry(translated(name), ...arrow(`group-${name}`, false)));
-  const ends: LegendEntry[] = [
-    entry(t`response`, ...arrow('group-append', true)),
-    entry(
-      t`lost`,
-      svg('path', { d: 'M2 8 H15', class: 'stroke group-append' }),
-      svg('path', { d: crossPath, class: 'stroke fault thick' }),
-    ),
-    entry(
-      t`fsync`,
-      svg('path', { d: 'M3 4 V12 M3 8 H24', class: 'stroke disk' }),
-      svg('circle', { cx: 25, cy: 8, r: 3.4, class: 'fill disk' }),
-    ),
-  ];
-  const rarer: LegendEntry[] = [
-    entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
-    entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
-  ];
-  const operations: LegendEntry[] = [
-    entry(t`write`, rect(3, 10, 'fill group-client')),
-    entry(t`read`, rect(3, 10, 'fill group-client pale')),
-    entry(t`unknown`, svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' })),
-    entry(t`illegal`, rect(3, 10, 'illegal-box')),
-    entry(t`linearization point`, svg('path', { d: 'M15 1 V15', class: 'stroke place' })),
-  ];
-  return h(
-    'div',
-    { class: 'legend', role: 'group', 'aria-label': t`Legend` },
-    group(extent === 'all' ? t`members, in the colour of their term` : t`members`, roles),
-    group(t`operations`, operations),
-    group(t`messages`, [...messages, ...ends, ...(extent === 'all' ? rarer : [])]),
-  );
-}
-
-function group(name: string, entries: readonly LegendEntry[]): HTMLElement {
-  const list = h(
-    'ul',
-    {},
-    ...entries.map(({ label, mark }) => {
-      const picture = svg(
-        'svg',
-        { width: markWidth, height: 16, viewBox: `0 0 ${markWidth} 16`, 'aria-hidden': 'true' },
-        ...mark,
-      );
-      const item = h('li', {}, label);
-      item.prepend(picture);
-      return item;
-    }),
-  );
-  return h('div', { class: 'legend-group' }, h('span', { class: 'legend-name' }, name), list);
 }

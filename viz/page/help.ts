@@ -1,11 +1,12 @@
 /** The help dialog. Loaded on first use. */
 import { h } from '../drawing/dom.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
-import { legend } from './header.ts';
+import { legend } from './legend.ts';
 
 /** Creates the dialog with the keyboard shortcuts, pointer controls and legend. */
-export function helpDialog(): { readonly element: HTMLDialogElement; readonly toggle: () => void } {
+export function helpDialog(model: RunModel): { readonly element: HTMLDialogElement; readonly toggle: () => void } {
   const rows = commands
     .filter((command) => command.shown !== '')
     .map((command) =>
@@ -23,11 +24,12 @@ export function helpDialog(): { readonly element: HTMLDialogElement; readonly to
       t`Wheel: zoom. Drag, or Shift and wheel: pan. Click: select. Drag in the bottom strip to choose a time range.`,
     ),
     h('h2', {}, t`Legend`),
-    legend('all'),
+    legend(model, 'all'),
     h(
       'p',
       { class: 'quiet' },
-      t`A band\u2019s colour and number show the term. Lost messages end at a cross. Red marks faults.`,
+      model.members.length > 0 ? t`A band\u2019s colour and number show the term. ` : null,
+      t`Lost messages end at a cross. Red marks faults.`,
     ),
   );
   dialog.addEventListener('click', (event) => {

@@ -26,7 +26,8 @@ import type { Stage } from '../panels/stage.ts';
 import { TransportBar } from '../panels/transport.ts';
 import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, adjacentEvent } from './commands.ts';
-import { header, legend } from './header.ts';
+import { header } from './header.ts';
+import { legend } from './legend.ts';
 import { applyLink, linkTo } from './link.ts';
 
 /** A handle to the displayed run. */
@@ -89,7 +90,7 @@ export function openRun(
   attachPointer(timeline, session, tooltip);
   const detach = attachKeys({ session, go, ...actions });
   const below = belowLanes(session, transport, actions.stage);
-  const lanes = [pair, lazyTable(session, go, announce), below, overview.element];
+  const lanes = [legend(model, 'common'), pair, lazyTable(session, go, announce), below, overview.element];
   const above = [header(session, actions, search.element), violationPanel(session), ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
   replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers]), ...layers);
@@ -186,7 +187,7 @@ function lazyDialogs(
   place: HTMLElement,
   announce: (message: string) => void,
 ): Record<'help' | 'exporting', () => void> {
-  const help = new LazyDialog(place, async () => (await import('./help.ts')).helpDialog(), announce);
+  const help = new LazyDialog(place, async () => (await import('./help.ts')).helpDialog(session.model), announce);
   const exporting = new LazyDialog(
     place,
     async () => new (await import('../panels/export_dialog.ts')).ExportDialog(session, timeline),
@@ -203,7 +204,7 @@ function viewActions(session: Session, theme: Theme): Record<'table' | 'toggleTh
 }
 
 function page(above: readonly Child[], lanes: readonly Child[], beside: readonly Child[]): HTMLElement {
-  const center = h('div', { class: 'center' }, legend('common'), ...lanes);
+  const center = h('div', { class: 'center' }, ...lanes);
   return h('div', { class: 'run' }, ...above, h('main', { class: 'work' }, center, ...beside));
 }
 

@@ -3,7 +3,7 @@
  * of its member, the disk, the network and the clocks.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
-import { Kind, kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
+import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
@@ -11,12 +11,14 @@ import { countCone } from '../model/cone.ts';
 import { diskStateAt, type Durability, type FileState, type LogEntry, raftLogAt } from '../model/disk.ts';
 import {
   argumentRows,
+  describeGap,
   describeRequestAndResult,
+  describeRole,
   describeTraceEvent,
   laneName,
 } from '../model/describe_event.ts';
-import { clockAt, isAccurate } from '../model/faults.ts';
-import { memberStateAt } from '../model/members.ts';
+import { appliedFaults, clockAt, isAccurate } from '../model/faults.ts';
+import { memberStateAt, Role } from '../model/members.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
@@ -121,7 +123,7 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
       ],
       [t`result`, operation.result === '' ? t`none` : translated(operation.result)],
       [t`took`, formatShortDuration(operation.endNs - operation.startNs)],
-      [t`place`, place],
+      ...(operation.key === '' ? [] : [[t`place`, place] as const]),
     ]),
   );
 }
@@ -175,19 +177,13 @@ function memberSection(session: Session, event: number, go: (event: number) => v
     model.progress.get(lane),
     event,
   );
-  const hasRoles = machine.kind === 'member';
-  const whileUp = hasRoles ? plainName(roleNames[role?.role ?? 0] ?? '') : translatable('running');
-  const rows: [string, string][] = [
-    [
-      hasRoles ? t`role` : t`state`,
-      translated(gap?.kind ?? (role === undefined ? translatable('not started') : whileUp)),
-    ],
-  ];
-  if (hasRoles)
-    rows.push(
-      [t`term`, role === undefined ? '' : String(role.term)],
-      [t`leader`, role === undefined || role.leader === 0 ? t`unknown` : laneName(model, role.leader)],
-    );
+  const hasRole = role !== undefined && role.role !== Role.none;
+  const state = gap === undefined ? (role === undefined ? t`not started` : describeRole(role)) : describeGap(model, lane, gap);
+  const rows: [string, string][] = [[hasRole ? t`role` : t`state`, state]];
+  if (hasRole) {
+    if (isEtcdMember(machine) || role.term > 0) rows.push([isEtcdMember(machine) ? t`term` : t`epoch`, String(role.term)]);
+    rows.push([t`leader`, role.leader === 0 ? t`unknown` : laneName(model, role.leader)]);
+  }
   if (isEtcdMember(machine))
     rows.push(
       [t`commit index`, String(commit)],
@@ -199,9 +195,13 @@ function memberSection(session: Session, event: number, go: (event: number) => v
 
 const eventsMax = 40;
 
-/** Lists the steps that members performed for an operation, in order. */
-function pathSection(session: Session, operation: Operation, go: (event: number) => void): HTMLElement {
+/**
+ * Lists the steps that members performed for an operation, in order. Returns null for a call over TCP, whose
+ * segments do not name the operation.
+ */
+function pathSection(session: Session, operation: Operation, go: (event: number) => void): HTMLElement | null {
   const { model } = session;
+  if (!model.effects.of(operation.invokeEvent).some((event) => model.trace.kinds[event] === Kind.requestSend)) return null;
   const { events } = session.path ?? operationPath(model, operation);
   const rows = events.slice(0, eventsMax).map((one) => {
     const tookNs = (model.trace.timesNs[one.event] as number) - operation.startNs;
@@ -485,8 +485,9 @@ function linkRows(
 function clocksSection(session: Session, event: number): HTMLElement | null {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;
+  const faults = appliedFaults(model.trace);
   const rows = model.machines.flatMap((lane, i) => {
-    const clock = clockAt(model.info.faultSchedule, i + 1, atNs);
+    const clock = clockAt(faults, i + 1, atNs);
     return isAccurate(clock) ? [] : [[lane.name, describeClock(clock)] as const];
   });
   return rows.length === 0 ? null : section(t`Clock skew`, facts(rows));

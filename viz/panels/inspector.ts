@@ -18,6 +18,7 @@ import {
   translatedMessage,
   translatedGuarantee,
 } from '../model/text.ts';
+import { hasElections } from '../model/run_model.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
 import { facts, jump, section } from './parts.ts';
@@ -133,7 +134,9 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
       h('span', {}, translated(goal), h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
     ),
   );
-  const { trace } = session.model;
+  const { trace, members } = session.model;
+  const hasEtcd = members.length > 0;
+  const [bugs, knobs] = [info.options.bugs.join(', '), formatKnobs(info.options.knobs)];
   const done = (event: number): boolean => trace.kinds[event] === Kind.fault;
   const listedFlags = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
   return [
@@ -154,12 +157,12 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
           t`messages`,
           t`${formatCount(summary.messages.sent)} sent, ${formatCount(summary.messages.dropped)} lost`,
         ],
-        [t`elections`, formatCount(summary.elections)],
+        ...(hasElections(session.model) ? [[t`elections`, formatCount(summary.elections)] as const] : []),
         [t`crashes`, formatCount(summary.crashes)],
-        [t`revision`, formatCount(summary.revision)],
+        ...(hasEtcd ? [[t`revision`, formatCount(summary.revision)] as const] : []),
         [t`events`, formatCount(session.model.trace.length)],
-        [t`injected bugs`, info.options.bugs.length > 0 ? info.options.bugs.join(', ') : t`none`],
-        [t`knobs`, formatKnobs(info.options.knobs) || t`none`],
+        ...(hasEtcd || bugs !== '' ? [[t`injected bugs`, bugs || t`none`] as const] : []),
+        ...(hasEtcd || knobs !== '' ? [[t`knobs`, knobs || t`none`] as const] : []),
         [t`digest`, h('code', {}, info.digest)],
         [t`build`, h('code', {}, info.build)],
       ]),

@@ -3,6 +3,7 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { h } from '../drawing/dom.ts';
 import { lowerLaneNames, type LowerLanes, lowerLanes } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
+import { hasEtcdClients } from '../model/lanes.ts';
 import { translatable, t, translated } from '../model/text.ts';
 
 const labels: Readonly<Record<LowerLanes, string>> = {
@@ -12,12 +13,13 @@ const labels: Readonly<Record<LowerLanes, string>> = {
 };
 
 /**
- * Returns the available choices for the lanes below the machines. "watches" is offered only if the run has a
- * watch.
+ * Returns the available choices for the lanes below the machines. A choice is offered only if the run has
+ * something to show for it.
  */
 function choicesOf({ model }: Session): readonly LowerLanes[] {
   const watched = model.rare.get(-1)?.watched.refs.some((event) => model.trace.kinds[event] === Kind.watched);
-  return lowerLaneNames.filter((name) => name !== 'watches' || watched === true);
+  const hasKeys = hasEtcdClients(model.info.lanes) || (model.clients.length > 0 && lowerLanes(model, 'keys').length > 0);
+  return lowerLaneNames.filter((name) => ({ clients: true, keys: hasKeys, watches: watched === true })[name]);
 }
 
 export function nextLanes(session: Session): LowerLanes {
@@ -45,7 +47,7 @@ export function laneChoice(session: Session): HTMLElement {
   update();
   return h(
     'div',
-    { class: 'lane-choice choices', role: 'group', 'aria-label': t`Lanes below the members (K)` },
+    { class: 'lane-choice choices', role: 'group', hidden: buttons.length < 2, 'aria-label': t`Lanes below the members (K)` },
     h('span', { class: 'quiet' }, t`lanes`),
     ...buttons,
   );

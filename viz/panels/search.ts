@@ -8,7 +8,7 @@
 import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { groupNames, typeOf } from '../model/messages.ts';
+import { groupNames, isOwn, typeOf } from '../model/messages.ts';
 import { keyIn } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { formatCount, plainName, t, translated } from '../model/text.ts';
@@ -335,7 +335,8 @@ export class Finder {
 
 function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
   const { name, label, group } = typeOf(type, own);
-  return [name.toLowerCase(), ...inBothLanguages(label), ...inBothLanguages(groupNames[group] ?? '')].some(
+  const groups = isOwn(type) ? [] : inBothLanguages(groupNames[group] ?? '');
+  return [name.toLowerCase(), ...inBothLanguages(label), ...groups].some(
     (each) => matchesAny(values, each),
   );
 }

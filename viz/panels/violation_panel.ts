@@ -1,5 +1,4 @@
 /** The banner that shows a run's violations. */
-import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
@@ -44,7 +43,7 @@ function content(session: Session): Child[] {
     h(
       'button',
       { type: 'button', class: 'strong', onclick: () => showViolation(session, at) },
-      t`Show it at ${formatVirtualTime(Math.round(shown.atNs / 1e6) * 1e6)}`,
+      t`Show it`,
     ),
   ];
 }
@@ -80,7 +79,7 @@ const beforeNs = 200_000_000;
 
 /**
  * Zooms to the operations of violation number `at`, and selects the first. For a violation without
- * operations, zooms to its time and selects its first evidence event.
+ * operations, zooms to its evidence and selects the first event of that.
  */
 export function showViolation(session: Session, at: number): void {
   const { model } = session;
@@ -92,8 +91,11 @@ export function showViolation(session: Session, at: number): void {
     .filter((operation) => operation !== undefined);
   const [illegal] = concerned;
   if (illegal === undefined) {
-    session.show(windowAround(violation.atNs - beforeNs, violation.atNs, model.durationNs, 1.5 * beforeNs));
-    session.select(violation.evidence[0] ?? -1);
+    const evidence = violation.evidence.filter((event) => event >= 0 && event < model.trace.length);
+    const timesNs = evidence.map((event) => model.trace.timesNs[event] as number);
+    const [fromNs, toNs] = evidence.length === 0 ? [violation.atNs - beforeNs, violation.atNs] : [Math.min(...timesNs), Math.max(...timesNs)];
+    session.show(windowAround(fromNs, toNs, model.durationNs, 1.5 * beforeNs));
+    session.select(evidence[0] ?? -1);
     return;
   }
   // Also show the conflicting operations, if they are close enough in time.

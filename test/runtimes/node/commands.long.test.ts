@@ -29,7 +29,7 @@ it('the documented test fails, is shrunk and writes a timeline', () => {
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*charged \{ invoice[^]*Shrunk to \d+ of \d+ faults[^]*timeline: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*charged \{ invoice[^]*Shrunk to \d+ of \d+ faults[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 

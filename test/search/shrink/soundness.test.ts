@@ -164,7 +164,7 @@ it("simTest's message describes the run that it links to", async () => {
     join(project({}), 'linked.test.ts'),
   );
   const message = await test.then(String, (error: Error) => error.message);
-  const timeline = fileURLToPath(/timeline: (.*)/.exec(message)?.[1] ?? '');
+  const timeline = fileURLToPath(/report: (.*)/.exec(message)?.[1] ?? '');
   const [violation] = readRunFile(join(timeline, '..')).info.verdict.violations;
   expect(violation?.fields).toEqual({ text: 'only 10 jobs' });
   expect(message.split('\n')[0]).toContain('only 10 jobs');
