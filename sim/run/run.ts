@@ -524,6 +524,7 @@ export class Run {
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
       ...(world.unseededWarnings.size > 0 && { unseededWarnings: [...world.unseededWarnings] }),
+      ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
       digest: world.trace.digestText,
     };
   }

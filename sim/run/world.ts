@@ -8,6 +8,7 @@
  *
  * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
+import type { RunWarning } from '../trace/run_info.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Kind, customMessageTypes } from '../trace/kinds.ts';
 import type { StructuredMessage } from '../base/message.ts';
@@ -150,6 +151,8 @@ export class World implements Topology {
   readonly messageTypes: string[] = [];
   /** See `RunInfo.unseededWarnings`. */
   readonly unseededWarnings = new Set<string>();
+  /** See `RunInfo.warnings`. */
+  readonly warnings = new Map<string, RunWarning>();
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */
@@ -324,6 +327,12 @@ export class World implements Topology {
     if (this.violations.some((known) => violationKey(known) === violationKey(violation))) return;
     const event = this.addEvent('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
     this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
+  }
+
+  /** Records a warning, unless the run already has an equal one. It is not part of the trace. */
+  warn(message: StructuredMessage, { location }: Pick<RunWarning, 'location'> = {}): void {
+    const key = JSON.stringify([message.messageId, message.fields]);
+    if (!this.warnings.has(key)) this.warnings.set(key, { ...message, ...(location && { location }) });
   }
 
   /**

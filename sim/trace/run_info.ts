@@ -8,9 +8,14 @@ import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
 import type { Activity } from './activity.ts';
 import type { Explanation } from './explanation.ts';
-import type { CheckResult, Violation } from './violation.ts';
-import { MessageError } from '../base/message.ts';
+import type { CheckResult, SourceLine, Violation } from './violation.ts';
+import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
+
+/** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
+export interface RunWarning extends StructuredMessage {
+  readonly location?: SourceLine;
+}
 
 export interface RunInfo {
   readonly build: string;
@@ -49,6 +54,8 @@ export interface RunInfo {
    * make the run nondeterministic.
    */
   readonly unseededWarnings?: readonly string[];
+  /** Differences from a real machine that the run met and survived. Absent if there are none. */
+  readonly warnings?: readonly RunWarning[];
   /**
    * The ids of client operations that are not steps of a workload script, such as lease renewals and
    * authentication. The operation numbers in `ClientLoad` skip them.

@@ -115,6 +115,7 @@ const runInfo = z.object({
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
   unseededWarnings: z.optional(arrayOf(text)),
+  warnings: z.optional(arrayOf(message.extend({ location: z.optional(sourceLine) }))),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),
   digest: name,

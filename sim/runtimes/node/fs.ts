@@ -16,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { getSystemErrorMap, promisify, types } from 'node:util';
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import type { FileSystem } from '../../world/disk/filesystem.ts';
+import { builtinOf, defineBuiltin } from './builtins.ts';
 import { type Callback, type ActiveHandle, type NodeProcess, notSimulatedStub } from './process.ts';
 import { createProxy, dispatch } from './protocol.ts';
 import { abortError } from './time.ts';
@@ -530,4 +531,10 @@ function watcherOf(
       watcher.emit('close');
     },
   });
+}
+
+/** Gives each process its own `node:fs`. */
+export function installFs(): void {
+  defineBuiltin('fs', fsOf);
+  defineBuiltin('fs/promises', (process) => (builtinOf(process, 'fs') as typeof real).promises);
 }

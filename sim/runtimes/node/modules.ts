@@ -6,37 +6,22 @@
  * `globalThis` or to a built-in module are private to the process. Changes to a built-in prototype are
  * shared.
  */
-import asyncHooks from 'node:async_hooks';
-import { Console } from 'node:console';
-import { webcrypto } from 'node:crypto';
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import type * as NodeFs from 'node:fs';
 import Module, { createRequire, isBuiltin } from 'node:module';
-import { constants } from 'node:os';
 import { isAbsolute, posix, resolve as absolute } from 'node:path';
-import thread, { nextTick } from 'node:process';
-import { Readable, Writable } from 'node:stream';
+import thread from 'node:process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { formatWithOptions, parseArgs, parseEnv } from 'node:util';
 import { compileFunction } from 'node:vm';
-import type { LogLevel } from '../../../core/ports.ts';
 import { UsageError } from '../../base/usage_error.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { msg } from '../../base/message.ts';
+import { builtinOf, defineBuiltin } from './builtins.ts';
 import { bundle, isCommonJs } from './bundler.ts';
 import { Mounts, packageOf } from './files.ts';
-import { fileError, fsOf } from './fs.ts';
-import {
-  type Callback,
-  current,
-  currentOrNone,
-  Exit,
-  type NodeProcess,
-  notSimulatedStub,
-  sendHeartbeat,
-} from './process.ts';
-import { clearMarks, timerFunctions, timerPromises } from './time.ts';
+import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub, sendHeartbeat } from './process.ts';
+import { consoleOf, populateProcessApi } from './process_object.ts';
+import type { ProgramOptions } from './protocol.ts';
+import { clearMarks } from './time.ts';
 
 const requireReal = createRequire(import.meta.url);
 
@@ -112,13 +97,6 @@ function compileBundle(file: string, loaded: ReadonlySet<string>) {
 
 // --- Loading modules. Each process has its own instances.
 
-/** The entry module, arguments and environment of a process. */
-export interface ProgramOptions {
-  readonly program: string;
-  readonly args: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-}
-
 /** The object that a program sees as `module`. */
 interface LoadedModule {
   exports: object;
@@ -133,17 +111,12 @@ class Modules {
   private readonly start: ProgramOptions;
   private readonly cache: Record<string, LoadedModule> = {};
   private readonly loadedEsm = new Set<string>();
-  private readonly builtins = new Map<string, object>();
 
   constructor(process: NodeProcess, start: ProgramOptions) {
     this.process = process;
     this.start = start;
     this.mounts = new Mounts(process.system.send.mount);
     this.mounts.add('/app', packageOf(start.program));
-  }
-
-  get fs(): typeof NodeFs {
-    return this.builtin('fs') as typeof NodeFs;
   }
 
   /** Loads a module, or returns it from the cache. `file` is a real path. */
@@ -198,7 +171,7 @@ class Modules {
     return namespaces.has(module.exports) ? module.exports : { ...module.exports, default: module.exports };
   }
 
-  private realPathOf(name: string): string {
+  realPathOf(name: string): string {
     const path = name.startsWith('file:') ? fileURLToPath(name) : name;
     return this.mounts.realPathOf(path) ?? path;
   }
@@ -214,7 +187,7 @@ class Modules {
     return resolvedNames.get(key) as string;
   }
 
-  private requireFrom(file: string, parent: object | null) {
+  requireFrom(file: string, parent: object | null) {
     const { cache, mounts } = this;
     const { program } = this.start;
     const require = (name: string): unknown =>
@@ -242,216 +215,9 @@ class Modules {
     };
   }
 
-  builtin(specifier: string): object {
-    const name = specifier.replace(/^node:/, '');
-    if (!this.builtins.has(name)) this.builtins.set(name, this.makeBuiltin(name));
-    return this.builtins.get(name) as object;
+  builtin(name: string): object {
+    return builtinOf(this.process, name);
   }
-
-  private makeBuiltin(name: string): object {
-    const { process } = this;
-    if (name === 'process' || name === 'console') return process.own(globalsOf).get(name) as object;
-    if (name === 'fs') return fsOf(process);
-    if (name === 'fs/promises') return this.fs.promises;
-    if (name === 'timers') return { ...timerFunctions, promises: timerPromises };
-    if (name === 'timers/promises') return { ...timerPromises };
-    const real: object = requireReal(`node:${name}`);
-    if (name === 'module')
-      return {
-        ...real,
-        createRequire: (from: unknown) => this.requireFrom(this.realPathOf(String(from)), null),
-        register: notSimulatedStub('module.register'),
-      };
-    if (typeof real === 'function') return real;
-    const members = {
-      ...Object.getOwnPropertyDescriptors(real),
-      ...Object.getOwnPropertyDescriptors(overridesFor(name, real, process)),
-    };
-    return Object.create(Object.getPrototypeOf(real), members);
-  }
-}
-
-const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
-
-/** Returns the exports that replace the real ones in a program's copy of a built-in module. */
-function overridesFor(name: string, real: object, process: NodeProcess): object {
-  const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
-    Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
-  switch (name) {
-    case 'child_process':
-      return refused(ownMachine);
-    case 'cluster':
-      return refused(ownMachine, ['fork']);
-    case 'worker_threads':
-      return {
-        ...refused(msg('node/advice-main-thread', 'do that work in the main thread'), ['Worker']),
-        isMainThread: true,
-        threadId: 0,
-        parentPort: null,
-        workerData: null,
-      };
-    case 'dgram':
-      return refused(msg('node/advice-tcp', 'use TCP'));
-    case 'sqlite':
-      return refused(msg('node/advice-real-disk', 'it would write to the real disk'), ['DatabaseSync']);
-    case 'tty':
-      return { isatty: () => false };
-    case 'crypto':
-      return { getRandomValues: webcrypto.getRandomValues.bind(webcrypto) };
-    case 'util':
-      return {
-        parseArgs: (config: object) => parseArgs({ args: process.api.argv?.slice(2), ...config }),
-      };
-    case 'async_hooks':
-      return { AsyncLocalStorage: ProcessLocalStorage };
-    case 'diagnostics_channel':
-      return { subscribe: subscribePerProcess, unsubscribe: unsubscribePerProcess };
-    default:
-      return {};
-  }
-}
-
-/** Subscribes to a diagnostics channel for this process only, until the process ends. */
-function subscribePerProcess(name: string, listener: Callback): void {
-  const process = current();
-  const own: Callback = (...args) => currentOrNone() === process && listener(...args);
-  subscribe(name, own);
-  process.own(subscriptions).push({ name, listener, own });
-  process.cleanups.add(() => unsubscribe(name, own));
-}
-
-const subscriptions = (): { name: string; listener: Callback; own: Callback }[] => [];
-
-function unsubscribePerProcess(name: string, listener: Callback): boolean {
-  return current()
-    .own(subscriptions)
-    .some((each) => each.name === name && each.listener === listener && unsubscribe(name, each.own));
-}
-
-/**
- * An `AsyncLocalStorage` that disables itself when its simulated process ends. Otherwise Node would keep
- * propagating its context to every Promise of later runs.
- */
-class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
-  constructor(...args: []) {
-    super(...args);
-    current().keepsContext = true;
-    current().cleanups.add(() => this.disable());
-  }
-}
-
-// --- The `process` and `console` objects of a simulated process
-
-/**
- * Delivers a signal to a simulated process. Call it only while that process is the current one (see
- * process.ts).
- */
-export function signal(process: NodeProcess, name: NodeJS.Signals): void {
-  const number = constants.signals[name];
-  if (name === 'SIGKILL' || !process.api.emit(name, name, number)) process.end(128 + number);
-}
-
-function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
-  const write = (bytes: Buffer, _: string, then: () => void): void => {
-    process.system.send.print(level, bytes.toString());
-    then();
-  };
-  return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
-}
-
-function populateProcessApi(
-  process: NodeProcess,
-  modules: Modules,
-  { program, args, env }: ProgramOptions,
-): void {
-  const { api, spec } = process;
-  const pid = 1000 * spec.machine + spec.incarnation;
-  const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
-  const exit = (code = api.exitCode): never => {
-    process.exit(Number(code ?? 0));
-    throw new Exit();
-  };
-  const { version, versions, release, features, config } = thread;
-  const memory = { rss: 2 ** 26, heapTotal: 2 ** 25, heapUsed: 2 ** 24, external: 0, arrayBuffers: 0 };
-  const hrtime = ([seconds, ns] = [0, 0]): number[] => {
-    const sinceNs = process.nowNs - seconds * 1e9 - ns;
-    return [Math.floor(sinceNs / 1e9), sinceNs % 1e9];
-  };
-  let folder = '/app';
-  Object.assign(
-    api,
-    { version, versions, release, features, config, nextTick, platform: 'linux', arch: 'x64', title: 'node' },
-    {
-      [Symbol.toStringTag]: 'process',
-      env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, String(value)) }),
-      argv: ['/usr/bin/node', modules.mounts.simulatedPathOf(program), ...args],
-      execPath: '/usr/bin/node',
-      execArgv: [],
-      pid,
-      ppid: 1,
-      stdin: Readable.from([]),
-      stdout: outputOf(process, 1, 'info'),
-      stderr: outputOf(process, 2, 'error'),
-      cwd: () => folder,
-      chdir: (to: string) => void (folder = modules.fs.realpathSync(to)),
-      hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
-      uptime: () => process.uptimeMs / 1000,
-      memoryUsage: Object.assign(() => ({ ...memory }), { rss: () => memory.rss }),
-      cpuUsage: () => ({ user: 0, system: 0 }),
-      resourceUsage: () => Object.fromEntries(Object.keys(thread.resourceUsage()).map((name) => [name, 0])),
-      getActiveResourcesInfo: () => [...process.activeHandles].map(({ what }) => what),
-      umask: () => 0o022,
-      ...Object.fromEntries(['getuid', 'geteuid', 'getgid', 'getegid'].map((name) => [name, () => 1000])),
-      setSourceMapsEnabled: () => undefined,
-      getBuiltinModule: (name: string) => (isBuiltin(name) ? modules.builtin(name) : undefined),
-      loadEnvFile: (path = '.env') =>
-        Object.assign(variables, parseEnv(modules.fs.readFileSync(path, 'utf8')), { ...variables }),
-      emitWarning: (warning: string | Error) => process.system.send.log('warning', String(warning)),
-      dlopen: notSimulatedStub(
-        'process.dlopen',
-        msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),
-      ),
-      abort: () => exit(134),
-      exit,
-      kill(target: number, name: NodeJS.Signals | 0 = 'SIGTERM'): boolean {
-        if (target !== pid) throw fileError('ESRCH', 'kill');
-        if (name !== 0) process.later(() => signal(process, name), 0);
-        return true;
-      },
-    },
-  );
-}
-
-/**
- * Converts a logged object to JSON, with bigints as strings. Returns undefined if `fields` is absent or has a
- * circular reference.
- */
-function jsonOf(fields: object | undefined): string | undefined {
-  try {
-    return JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
-  } catch {
-    return undefined;
-  }
-}
-
-function consoleOf(process: NodeProcess): object {
-  const line =
-    (level: LogLevel) =>
-    (...args: unknown[]): void => {
-      const fields = args.find((each): each is object => typeof each === 'object' && each !== null);
-      process.system.send.log(level, formatWithOptions({ breakLength: Infinity }, ...args), jsonOf(fields));
-    };
-  const [log, begun] = [line('info'), new Map<string, number>()];
-  const time = (label = 'default'): void => void begun.set(label, process.uptimeMs);
-  const timeLog = (label = 'default'): void =>
-    log(`${label}: ${(process.uptimeMs - (begun.get(label) ?? 0)).toFixed(3)}ms`);
-  const levels = { log, info: log, debug: log, warn: line('warning'), error: line('error') };
-  return Object.assign(new Console(process.api.stdout as Writable, process.api.stderr), levels, {
-    Console,
-    time,
-    timeLog,
-    timeEnd: timeLog,
-  });
 }
 
 // --- Keeping global variables separate between processes and runs
@@ -597,6 +363,14 @@ export function installGlobals(): SharedGlobals {
   Object.assign(Atomics, {
     waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
   });
+  defineBuiltin('module', (process) => {
+    const modules = modulesOf.get(process) as Modules;
+    return {
+      ...requireReal('node:module'),
+      createRequire: (from: unknown) => modules.requireFrom(modules.realPathOf(String(from)), null),
+      register: notSimulatedStub('module.register'),
+    };
+  });
   stampWithMachinesTime();
   for (const name of ['process', 'console', 'global', 'globalThis']) isolateGlobal(name);
   for (const name of ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket'])
@@ -612,12 +386,12 @@ export function installGlobals(): SharedGlobals {
 export function startProgram(process: NodeProcess, start: ProgramOptions): Readonly<LoadedModule> {
   const modules = new Modules(process, start);
   modulesOf.set(process, modules);
-  populateProcessApi(process, modules, start);
+  populateProcessApi(process, { ...start, program: modules.mounts.simulatedPathOf(start.program) });
   const global = globalOf(process);
   process
     .own(globalsOf)
     .set('process', process.api)
-    .set('console', consoleOf(process))
+    .set('console', process.own(consoleOf))
     .set('global', global)
     .set('globalThis', global);
   const module = modules.module(start.program);

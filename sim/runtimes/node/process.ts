@@ -440,3 +440,13 @@ export function notSimulatedStub(api: string, advice?: StructuredMessage): () =>
     throw Object.assign(new Error(`${api} is not simulated`), { code: 'ENOSYS' });
   };
 }
+
+/**
+ * Returns the error for a feature that libraries probe for and can do without, such as a native add-on. The
+ * program can catch it. The run gets a warning, and fails only if the program does.
+ */
+export function unavailableError(api: string, advice: StructuredMessage, code = 'ENOSYS'): Error {
+  const message = msg('node/unavailable', '{api} is not simulated: {advice}', { api, advice });
+  current().system.send.warn(message, locationOf());
+  return Object.assign(new Error(message.message), { code });
+}

@@ -18,15 +18,19 @@ export type CallbackId<Args extends readonly unknown[] = []> = number & { readon
 /** A call by name, with its arguments. */
 export type NamedCall = readonly [name: string, args: readonly unknown[]];
 
+/** The entry module, arguments and environment of a process. */
+export interface ProgramOptions {
+  readonly program: string;
+  readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+}
+
 /** What a process executes: a user's program, or a built-in one that the worker's entry point registers. */
 export type Executable =
-  | {
-      readonly program: string;
-      readonly args: readonly string[];
-      readonly env: Readonly<Record<string, string>>;
+  | (ProgramOptions & {
       /** Whether the module exports the functions of a workload. */
       readonly isWorkload?: boolean;
-    }
+    })
   | { readonly builtIn: string };
 
 /** What the worker needs to create a process. */

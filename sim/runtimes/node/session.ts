@@ -43,7 +43,8 @@ class WorkerThread {
     this.worker = startThread('program', {
       workerData: { port: port2, shared },
       transferList: [port2],
-      execArgv: [],
+      // See internals.ts.
+      execArgv: ['--expose-internals'],
       // Use a large young generation. Otherwise GC would promote the short-lived objects of pending calls to
       // the old generation.
       resourceLimits: { maxYoungGenerationSizeMb: 192 },

@@ -88,6 +88,8 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
       log(warning, { level: 'warning' });
       host.world.unseededWarnings.add(warning);
     },
+    /** Adds a warning to the run. Equal warnings are listed once. */
+    warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
     notSimulated: (message: StructuredMessage, where: Located = {}): void =>
       host.world.report(fullySimulated, message, where),
   };

@@ -8,7 +8,9 @@ import { UsageError } from '../../base/usage_error.ts';
 import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
 import { Channel } from './channel.ts';
-import { compileModule, installGlobals, signal, startProgram } from './modules.ts';
+import { compileModule, installGlobals, startProgram } from './modules.ts';
+import { installFs } from './fs.ts';
+import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
@@ -136,6 +138,8 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
       ),
   });
   installDeterministicApis();
+  installProcessObject();
+  installFs();
   installSockets();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);

@@ -11,6 +11,7 @@ import perfHooks from 'node:perf_hooks';
 import timers from 'node:timers';
 import { promisify } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
+import { defineBuiltin } from './builtins.ts';
 import {
   type Callback,
   current,
@@ -236,6 +237,8 @@ const wallMs = (): number => currentOrNone()?.wallMs ?? 0;
 const uptimeMs = (): number => currentOrNone()?.uptimeMs ?? 0;
 
 export function installTime(): void {
+  defineBuiltin('timers', () => ({ ...timerFunctions, promises: timerPromises }));
+  defineBuiltin('timers/promises', () => ({ ...timerPromises }));
   Object.assign(timerFunctions.setTimeout, { [promisify.custom]: sleep });
   Object.assign(immediate, { [promisify.custom]: yielded });
   Object.assign(globalThis, timerFunctions);

@@ -6,8 +6,9 @@ import { refused, type RequestOptions, type RequestResult, type WorkloadPhase } 
 import { copyData } from '../../run/datagrams.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { AsyncClient } from './async_client.ts';
-import { type ProgramOptions, startProgram } from './modules.ts';
+import { startProgram } from './modules.ts';
 import { asError, captureStack, Exit, locationOf, type NodeProcess } from './process.ts';
+import type { ProgramOptions } from './protocol.ts';
 import type { WorkloadCalls, WorkloadCommand } from './workload.ts';
 
 type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unknown>>;
