@@ -105,4 +105,3 @@ class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
     current().cleanups.add(() => this.disable());
   }
 }
-

@@ -18,7 +18,14 @@ import { msg } from '../../base/message.ts';
 import { builtinOf, defineBuiltin } from './builtins.ts';
 import { bundle, isCommonJs } from './bundler.ts';
 import { Mounts, packageOf } from './files.ts';
-import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub, sendHeartbeat } from './process.ts';
+import {
+  type Callback,
+  current,
+  currentOrNone,
+  type NodeProcess,
+  notSimulatedStub,
+  sendHeartbeat,
+} from './process.ts';
 import { consoleOf, populateProcessApi } from './process_object.ts';
 import type { ProgramOptions } from './protocol.ts';
 import { clearMarks } from './time.ts';

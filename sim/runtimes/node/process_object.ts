@@ -31,10 +31,7 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
 }
 
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
-export function populateProcessApi(
-  process: NodeProcess,
-  { program, args, env }: ProgramOptions,
-): void {
+export function populateProcessApi(process: NodeProcess, { program, args, env }: ProgramOptions): void {
   const { api, spec } = process;
   const pid = 1000 * spec.machine + spec.incarnation;
   const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
