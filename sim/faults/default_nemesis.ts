@@ -16,6 +16,7 @@ import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 const faultFamilies = [
   'crash',
   'kill',
+  'stop',
   'pause',
   'partition',
   'network',
@@ -30,6 +31,7 @@ const faultFamilies = [
  *
  * - `crash`: power loss of one machine or of its whole group.
  * - `kill`, `pause`: SIGKILL and SIGSTOP.
+ * - `stop`: SIGTERM, and SIGKILL if the process outlives its grace period.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
  * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
@@ -170,10 +172,10 @@ function resolveNames(
 }
 
 /**
- * Crashes or kills those of `machines` that are running, and returns a function that restarts them. Machines
+ * Crashes, kills or stops those of `machines` that are running, and returns a function that restarts them. Machines
  * that were already down stay down, so that a program that had finished does not run again.
  */
-function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill'): () => void {
+function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
   const running = machines.filter((each) => nemesis.isUp(each));
   for (const machine of running) nemesis[how](machine);
   return () => running.forEach((machine) => nemesis.restart(machine));
@@ -225,6 +227,7 @@ const disruptions: readonly Disruption[] = [
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
   { family: 'kill', start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill') },
+  { family: 'stop', start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
   {
     family: 'pause',
     start(nemesis, victim) {

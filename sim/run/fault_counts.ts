@@ -10,7 +10,8 @@ type Family = FaultFamily | 'disk';
 
 const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
   crash: ['crash'],
-  kill: ['kill', 'stop'],
+  kill: ['kill'],
+  stop: ['stop'],
   pause: ['pause'],
   partition: ['partition'],
   network: ['links', 'link', 'clog', 'hold', 'letThrough'],
