@@ -167,7 +167,10 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
       try {
         if (options.file !== undefined && runner !== 'jest')
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
-        record({ status: 'passed', summary: await runSimTest(name, options, scenario, testPath, runner, fullName) });
+        record({
+          status: 'passed',
+          summary: await runSimTest(name, options, scenario, testPath, runner, fullName),
+        });
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
         // Make the runner point at the user's test instead of this file.
@@ -230,13 +233,15 @@ export async function runSimTest(
     const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, fullName, corpus);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
-      if (problem === null && isSought(file.info.verdict, options)) return `Seed ${seed} found the known bug.`;
+      if (problem === null && isSought(file.info.verdict, options))
+        return `Seed ${seed} found the known bug.`;
       saveRegression(corpusFile, fullName, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
       const directory = problem === null ? directoryFor(testPath, name, seed) : '';
-      const [headline, ...details] = problem === null ? explainFailure(request, file, options, directory) : problem;
+      const [headline, ...details] =
+        problem === null ? explainFailure(request, file, options, directory) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       if (request.faultSchedule !== undefined)
         lines.push(
@@ -260,7 +265,10 @@ export async function runSimTest(
   if (reasons.length > 0) {
     const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
     const summary = reasons.map(({ message }) => message).join('\n');
-    throw errorWith({ status: 'inconclusive', summary }, [`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'));
+    throw errorWith(
+      { status: 'inconclusive', summary },
+      [`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'),
+    );
   }
   if (options.finds !== undefined)
     throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);

@@ -35,7 +35,9 @@ describe('role spans', () => {
       [500, 600, Role.follower, 1],
       [600, 1000, Role.follower, 2],
     ]);
-    expect(life?.gaps).toEqual([{ startNs: 300 * ms, endNs: 500 * ms, event: crash, kind: 'down', isClean: false }]);
+    expect(life?.gaps).toEqual([
+      { startNs: 300 * ms, endNs: 500 * ms, event: crash, kind: 'down', isClean: false },
+    ]);
   });
 
   it('keep the role under a pause, and end the pause with a crash', () => {

@@ -518,7 +518,12 @@ export class Ring {
     const [{ x, y }, { radius }] = [this.placeOf(id), this.plan];
     // The text scales with the circle.
     const zoom = Math.max(1, radius / (plain === null ? 54 : 72));
-    const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, stopped: t`stopped`, runs: t`running` };
+    const own: Record<string, string> = {
+      preCandidate: t`pre-vote`,
+      off: t`off`,
+      stopped: t`stopped`,
+      runs: t`running`,
+    };
     const everyday: Record<string, string> = { leader: t`decides`, down: t`broken` };
     const known = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
     const caption = plain === 'glance' ? (everyday[state] ?? '') : known;

@@ -45,7 +45,9 @@ export function describeTraceEvent(model: RunModel, event: number): string {
     case Kind.resume:
       return t`${lane} resumes`;
     case Kind.stopped:
-      return isOfEtcd(model, trace.lanes[event] as number) ? t`${lane} shuts down cleanly` : t`${lane} exits with code 0`;
+      return isOfEtcd(model, trace.lanes[event] as number)
+        ? t`${lane} shuts down cleanly`
+        : t`${lane} exits with code 0`;
     case Kind.failed:
       return t`${lane} failed: ${trace.text(event, 0)}`;
     default:
@@ -84,8 +86,13 @@ export function describeTerm(model: RunModel, lane: number, term: number): strin
 }
 
 /** Describes a running machine's state, such as "follower of n1 in term 3". */
-function describeStatus(model: RunModel, lane: number, status: Pick<RoleSpan, 'role' | 'term' | 'leader'>): string {
-  const leader = status.leader > 0 && status.role !== Role.leader ? t` of ${laneName(model, status.leader)}` : '';
+function describeStatus(
+  model: RunModel,
+  lane: number,
+  status: Pick<RoleSpan, 'role' | 'term' | 'leader'>,
+): string {
+  const leader =
+    status.leader > 0 && status.role !== Role.leader ? t` of ${laneName(model, status.leader)}` : '';
   const term = describeTerm(model, lane, status.term);
   return `${describeRole(status)}${leader}${term === '' ? '' : t` in ${term}`}`;
 }
@@ -235,7 +242,9 @@ export function describeSpan(model: RunModel, lane: number, atNs: number, name: 
   const span = life && spanAt(life.roles, atNs);
   if (span === undefined) return t`${name} has not started`;
   const lasts = formatShortDuration(span.endNs - span.startNs);
-  return t`${name} is ${describeStatus(model, lane, span)} for ${lasts}` + describePartition(model, lane, atNs);
+  return (
+    t`${name} is ${describeStatus(model, lane, span)} for ${lasts}` + describePartition(model, lane, atNs)
+  );
 }
 
 function describePartition(model: RunModel, lane: number, atNs: number): string {
@@ -260,9 +269,12 @@ export function argumentRows(model: RunModel, event: number): (readonly [string,
   const isOwnSend = trace.kinds[event] === Kind.send && isOwn(trace.arg(event, at('send', 'type')));
   return args.flatMap((name, position) => {
     if (isOwnSend && !['to', 'type', 'bytes'].includes(name)) return [];
-    if (name === 'revision' && trace.kinds[event] === Kind.return && trace.arg(event, position) === 0) return [];
+    if (name === 'revision' && trace.kinds[event] === Kind.return && trace.arg(event, position) === 0)
+      return [];
     if (name === 'term' && !isOfEtcd(model, trace.lanes[event] as number))
-      return trace.arg(event, position) === 0 ? [] : [[t`epoch`, String(trace.arg(event, position))] as const];
+      return trace.arg(event, position) === 0
+        ? []
+        : [[t`epoch`, String(trace.arg(event, position))] as const];
     const text = (): string => trace.text(event, position);
     const fields = name === 'text' && text().startsWith('{') ? Object.entries(fieldsOf(text())) : [];
     if (fields.length > 0)

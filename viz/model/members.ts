@@ -100,7 +100,11 @@ class LifeBuilder {
  * Returns each machine's history by lane id: its roles over time, and the periods in which it was down or
  * paused.
  */
-export function memberLives(trace: TraceView, declared: readonly Lane[], endOfRunNs: number): ReadonlyMap<number, MemberLife> {
+export function memberLives(
+  trace: TraceView,
+  declared: readonly Lane[],
+  endOfRunNs: number,
+): ReadonlyMap<number, MemberLife> {
   const builders = new Map<number, LifeBuilder>();
   const { kinds, lanes, timesNs } = trace;
   for (const i of eventsOf(trace, 'role', 'boot', 'crash', 'failed', 'stopped', 'pause', 'resume')) {

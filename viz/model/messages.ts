@@ -136,7 +136,11 @@ export function ownGroupOf(lanes: readonly Lane[]): number {
   return lanes.some(isEtcdMember) ? Group.client : Group.append;
 }
 
-export function messageTable(trace: TraceView, endOfRunNs: number, ownGroup: number = Group.append): MessageTable {
+export function messageTable(
+  trace: TraceView,
+  endOfRunNs: number,
+  ownGroup: number = Group.append,
+): MessageTable {
   const ends = findEnds(trace);
   const sends = eventsOf(trace, 'send', 'requestSend', 'responseSend');
   const rows = sends.length + ends.extra;

@@ -406,7 +406,9 @@ function formatResult(kind: number, status: number, response: Fields): string {
     case 'compareAndSwap':
       return flag === false ? translatable('not swapped') : translatable('swapped');
     default:
-      return typeof fields.description === 'string' && fields.description !== '' ? fields.description : translatable('done');
+      return typeof fields.description === 'string' && fields.description !== ''
+        ? fields.description
+        : translatable('done');
   }
 }
 

@@ -54,9 +54,9 @@ function counts(session: Session): HTMLElement {
   const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
     const { info, durationNs, trace, machines } = session.model;
-    const isOneCluster = hasElections(session.model) && machines.every(
-      (lane) => lane.kind === 'member' && lane.group === machines[0]?.group,
-    );
+    const isOneCluster =
+      hasElections(session.model) &&
+      machines.every((lane) => lane.kind === 'member' && lane.group === machines[0]?.group);
     list.replaceChildren(
       stat(t`seed`, info.seed),
       isOneCluster

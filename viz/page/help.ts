@@ -6,7 +6,10 @@ import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
 import { legend } from './legend.ts';
 
 /** Creates the dialog with the keyboard shortcuts, pointer controls and legend. */
-export function helpDialog(model: RunModel): { readonly element: HTMLDialogElement; readonly toggle: () => void } {
+export function helpDialog(model: RunModel): {
+  readonly element: HTMLDialogElement;
+  readonly toggle: () => void;
+} {
   const rows = commands
     .filter((command) => command.shown !== '')
     .map((command) =>

@@ -73,23 +73,34 @@ const when = (condition: boolean, ...entries: readonly LegendEntry[]): readonly 
 function machineEntries(model: RunModel, extent: LegendExtent): LegendEntry[] {
   const lives = [...model.lives.values()];
   const hasRaft = model.members.length > 0;
-  const hasCandidates = hasRaft || lives.some(({ roles }) => roles.some(({ role }) => role === Role.candidate));
-  const hasPrograms = model.machines.some((lane) => !isEtcdMember(lane) && !hasRoles(model.lives.get(lane.id)));
+  const hasCandidates =
+    hasRaft || lives.some(({ roles }) => roles.some(({ role }) => role === Role.candidate));
+  const hasPrograms = model.machines.some(
+    (lane) => !isEtcdMember(lane) && !hasRoles(model.lives.get(lane.id)),
+  );
   return [
     ...when(hasPrograms, entry(t`running`, rect(6, 4, 'fill group-heartbeat pale'))),
     ...when(hasElections(model), entry(t`leader`, ...inTerms(2, 12, 'term-solid'))),
     ...when(hasCandidates, entry(t`candidate`, ...inTerms(4, 8, 'term-hatch'))),
     ...when(hasElections(model), entry(t`follower`, ...inTerms(6, 4, 'term-pale'))),
     ...when(extent === 'all', entry(t`paused`, rect(2, 12, 'paused'))),
-    ...when(model.machines.length > 0, entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' }))),
+    ...when(
+      model.machines.length > 0,
+      entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
+    ),
   ];
 }
 
 function operationEntries({ clients, operations, info, trace }: RunModel): LegendEntry[] {
-  const unknown = entry(t`unknown`, svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' }));
+  const unknown = entry(
+    t`unknown`,
+    svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' }),
+  );
   const solid = rect(3, 10, 'fill group-client');
   if (clients.length === 0) return operations.length === 0 ? [] : [entry(t`call`, solid), unknown];
-  const hasGets = eventsOf(trace, 'invoke').some((event) => !isWrite({ kind: trace.arg(event, argument('invoke', 'operationKind')) }));
+  const hasGets = eventsOf(trace, 'invoke').some(
+    (event) => !isWrite({ kind: trace.arg(event, argument('invoke', 'operationKind')) }),
+  );
   const hasReads = hasEtcdClients(info.lanes) || info.linearizations.length > 0 || hasGets;
   return [
     entry(hasReads ? t`write` : t`call`, solid),
@@ -121,8 +132,14 @@ function messageEntries({ members, clients, trace }: RunModel, extent: LegendExt
         svg('circle', { cx: 25, cy: 8, r: 3.4, class: 'fill disk' }),
       ),
     ),
-    ...when(hasRaft && extent === 'all', entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' }))),
-    ...when(extent === 'all', entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' }))),
+    ...when(
+      hasRaft && extent === 'all',
+      entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
+    ),
+    ...when(
+      extent === 'all',
+      entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
+    ),
   ];
 }
 

@@ -187,7 +187,11 @@ function lazyDialogs(
   place: HTMLElement,
   announce: (message: string) => void,
 ): Record<'help' | 'exporting', () => void> {
-  const help = new LazyDialog(place, async () => (await import('./help.ts')).helpDialog(session.model), announce);
+  const help = new LazyDialog(
+    place,
+    async () => (await import('./help.ts')).helpDialog(session.model),
+    announce,
+  );
   const exporting = new LazyDialog(
     place,
     async () => new (await import('../panels/export_dialog.ts')).ExportDialog(session, timeline),

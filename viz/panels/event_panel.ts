@@ -178,10 +178,16 @@ function memberSection(session: Session, event: number, go: (event: number) => v
     event,
   );
   const hasRole = role !== undefined && role.role !== Role.none;
-  const state = gap === undefined ? (role === undefined ? t`not started` : describeRole(role)) : describeGap(model, lane, gap);
+  const state =
+    gap === undefined
+      ? role === undefined
+        ? t`not started`
+        : describeRole(role)
+      : describeGap(model, lane, gap);
   const rows: [string, string][] = [[hasRole ? t`role` : t`state`, state]];
   if (hasRole) {
-    if (isEtcdMember(machine) || role.term > 0) rows.push([isEtcdMember(machine) ? t`term` : t`epoch`, String(role.term)]);
+    if (isEtcdMember(machine) || role.term > 0)
+      rows.push([isEtcdMember(machine) ? t`term` : t`epoch`, String(role.term)]);
     rows.push([t`leader`, role.leader === 0 ? t`unknown` : laneName(model, role.leader)]);
   }
   if (isEtcdMember(machine))
@@ -199,9 +205,14 @@ const eventsMax = 40;
  * Lists the steps that members performed for an operation, in order. Returns null for a call over TCP, whose
  * segments do not name the operation.
  */
-function pathSection(session: Session, operation: Operation, go: (event: number) => void): HTMLElement | null {
+function pathSection(
+  session: Session,
+  operation: Operation,
+  go: (event: number) => void,
+): HTMLElement | null {
   const { model } = session;
-  if (!model.effects.of(operation.invokeEvent).some((event) => model.trace.kinds[event] === Kind.requestSend)) return null;
+  if (!model.effects.of(operation.invokeEvent).some((event) => model.trace.kinds[event] === Kind.requestSend))
+    return null;
   const { events } = session.path ?? operationPath(model, operation);
   const rows = events.slice(0, eventsMax).map((one) => {
     const tookNs = (model.trace.timesNs[one.event] as number) - operation.startNs;

@@ -18,7 +18,8 @@ const labels: Readonly<Record<LowerLanes, string>> = {
  */
 function choicesOf({ model }: Session): readonly LowerLanes[] {
   const watched = model.rare.get(-1)?.watched.refs.some((event) => model.trace.kinds[event] === Kind.watched);
-  const hasKeys = hasEtcdClients(model.info.lanes) || (model.clients.length > 0 && lowerLanes(model, 'keys').length > 0);
+  const hasKeys =
+    hasEtcdClients(model.info.lanes) || (model.clients.length > 0 && lowerLanes(model, 'keys').length > 0);
   return lowerLaneNames.filter((name) => ({ clients: true, keys: hasKeys, watches: watched === true })[name]);
 }
 
@@ -47,7 +48,12 @@ export function laneChoice(session: Session): HTMLElement {
   update();
   return h(
     'div',
-    { class: 'lane-choice choices', role: 'group', hidden: buttons.length < 2, 'aria-label': t`Lanes below the members (K)` },
+    {
+      class: 'lane-choice choices',
+      role: 'group',
+      hidden: buttons.length < 2,
+      'aria-label': t`Lanes below the members (K)`,
+    },
     h('span', { class: 'quiet' }, t`lanes`),
     ...buttons,
   );

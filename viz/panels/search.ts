@@ -336,7 +336,5 @@ export class Finder {
 function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
   const { name, label, group } = typeOf(type, own);
   const groups = isOwn(type) ? [] : inBothLanguages(groupNames[group] ?? '');
-  return [name.toLowerCase(), ...inBothLanguages(label), ...groups].some(
-    (each) => matchesAny(values, each),
-  );
+  return [name.toLowerCase(), ...inBothLanguages(label), ...groups].some((each) => matchesAny(values, each));
 }

@@ -40,11 +40,7 @@ function content(session: Session): Child[] {
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
-    h(
-      'button',
-      { type: 'button', class: 'strong', onclick: () => showViolation(session, at) },
-      t`Show it`,
-    ),
+    h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
   ];
 }
 
@@ -93,7 +89,10 @@ export function showViolation(session: Session, at: number): void {
   if (illegal === undefined) {
     const evidence = violation.evidence.filter((event) => event >= 0 && event < model.trace.length);
     const timesNs = evidence.map((event) => model.trace.timesNs[event] as number);
-    const [fromNs, toNs] = evidence.length === 0 ? [violation.atNs - beforeNs, violation.atNs] : [Math.min(...timesNs), Math.max(...timesNs)];
+    const [fromNs, toNs] =
+      evidence.length === 0
+        ? [violation.atNs - beforeNs, violation.atNs]
+        : [Math.min(...timesNs), Math.max(...timesNs)];
     session.show(windowAround(fromNs, toNs, model.durationNs, 1.5 * beforeNs));
     session.select(evidence[0] ?? -1);
     return;
