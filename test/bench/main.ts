@@ -37,6 +37,7 @@ const suites: Benches = {
 const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
 
 const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-targets]
+       npm run bench -- bugs [--help]
 
 Prints the figures and writes them as JSON (default runs/bench.json). With --require-targets the command fails if a figure misses its target.`;
 

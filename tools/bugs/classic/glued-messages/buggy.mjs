@@ -1,0 +1,8 @@
+import { defineCase, nothingWrong, serverAndClient } from '../../shared.mjs';
+
+export { failsCheck as isExpected } from '../../shared.mjs';
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: serverAndClient(program),
+  check: nothingWrong,
+}));
+export default variant(false);

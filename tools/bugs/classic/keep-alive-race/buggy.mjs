@@ -1,0 +1,14 @@
+import { defineCase, serverAndClient } from '../../shared.mjs';
+
+export { failsCheck as isExpected } from '../../shared.mjs';
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: serverAndClient(program),
+  check({ logs }) {
+    logs('ok');
+    for (const failed of logs('failed')) {
+      const idle = logs('idle').find(({ port }) => port === failed.port);
+      if (idle) return { message: 'a request failed on a socket that was closed for being idle', logs: [idle, failed] };
+    }
+  },
+}));
+export default variant(false);

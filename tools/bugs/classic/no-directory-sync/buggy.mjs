@@ -1,0 +1,9 @@
+import { unique } from 'detcd';
+import { defineCase, withStateFile } from '../../shared.mjs';
+
+export { failsCheck as isExpected } from '../../shared.mjs';
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: withStateFile(program),
+  check: ({ logs }) => unique(logs('ok'), 'id'),
+}));
+export default variant(false);

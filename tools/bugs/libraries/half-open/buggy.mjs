@@ -1,0 +1,13 @@
+import { redis } from 'detcd';
+import { defineCase } from '../../shared.mjs';
+
+export { failsCheck as isExpected } from '../../shared.mjs';
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: {
+    redis: redis({ members: 1 }),
+    sub: program('app.cjs', { args: ['subscriber'] }),
+    pub: program('app.cjs', { args: ['publisher'] }),
+  },
+  check: ({ logs }) => logs('ok').at(-1)?.atMs > 28_000 || 'the subscriber still receives nothing 8 s after the last fault',
+}));
+export default variant(false);

@@ -1,0 +1,58 @@
+/**
+ * What the cases have in common. A case is a directory with its programs and two scenario files:
+ *
+ *     buggy.mjs   exports the buggy scenario by default, `variant(isFixed)` and `isExpected(violation, run)`
+ *     fixed.mjs   exports the twin, in which the bug is fixed
+ *
+ * No case has a nemesis of its own. A program is its own twin if its environment has FIXED=1. It logs `ok`
+ * when it has done some work, and `wrong` when it sees the symptom of its bug.
+ */
+import { basename } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { node, none, scenario } from 'detcd';
+
+/**
+ * Returns the `variant` function of the case whose buggy.mjs is at `url`. `define(program, isFixed)` returns
+ * the scenario's fields, where `program(file, options)` is `node` for a file of the case.
+ */
+export function defineCase(url, define) {
+  const name = basename(fileURLToPath(new URL('.', url)));
+  return (isFixed) => {
+    const program = (file, options = {}) =>
+      node(fileURLToPath(new URL(file, url)), { ...options, env: { ...options.env, FIXED: isFixed ? '1' : '0' } });
+    return scenario({ name: isFixed ? `${name}-fixed` : name, ...define(program, isFixed) });
+  };
+}
+
+/** The machines of an app.cjs that takes its role from its first argument. */
+export const serverAndClient = (program, clients = 1) => ({
+  server: program('app.cjs', { args: ['server'] }),
+  client: program('app.cjs', { args: ['client'], count: clients }),
+});
+
+/** The machine of an app.cjs that keeps its state on disk. It may die of a full disk, and then restarts. */
+export const withStateFile = (program) => ({
+  app: program('app.cjs', { mayFail: true, files: { '/data/state.json': '{"count":0}'.padEnd(64) } }),
+});
+
+/** A check that no program logged `wrong`. Reading `ok` makes a test without any work inconclusive. */
+export function nothingWrong({ logs }) {
+  logs('ok');
+  none(logs('wrong'));
+}
+
+/** Whether the violation is one of the scenario's own `check`. */
+export const failsCheck = ({ id }) => id === 'scenario/check';
+
+/** Returns a test for an uncaught error with this `name`. */
+export const throws = (name) => (violation) =>
+  violation.messageId === 'process/uncaught-error' && violation.fields.name === name;
+
+/**
+ * An `eventually` property: a program logs `topic` after the 20 s of faults. The deadline is long enough for
+ * every retransmission and backoff that is merely late.
+ */
+export const logsAfterFaults = (topic) => ({
+  withinMs: 90_000,
+  holds: ({ logs }) => logs(topic).at(-1)?.atMs > 25_000,
+});
