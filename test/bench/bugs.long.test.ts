@@ -16,7 +16,9 @@ function measure(name: string, seeds: number, twinSeeds: number): CaseResult {
   try {
     const out = join(folder, 'results.json');
     const args = [`^${name}$`, '--seeds', String(seeds), '--twins', String(twinSeeds), '--out', out];
-    const { stdout, stderr } = spawnSync(process.execPath, [join(root, 'tools/bugs/main.mjs'), ...args], { encoding: 'utf8' });
+    const { stdout, stderr } = spawnSync(process.execPath, [join(root, 'tools/bugs/main.mjs'), ...args], {
+      encoding: 'utf8',
+    });
     if (readdirSync(folder).length === 0) throw new Error(`the benchmark failed:\n${stdout}${stderr}`);
     return (JSON.parse(readFileSync(out, 'utf8')) as [CaseResult])[0];
   } finally {
@@ -24,7 +26,8 @@ function measure(name: string, seeds: number, twinSeeds: number): CaseResult {
   }
 }
 
-const casesOf = (set: string): string[] => readdirSync(join(root, 'tools/bugs', set)).map((name) => `${set}/${name}`);
+const casesOf = (set: string): string[] =>
+  readdirSync(join(root, 'tools/bugs', set)).map((name) => `${set}/${name}`);
 
 it.each<[name: string, seeds: number, twinSeeds: number]>([
   ...casesOf('classic').map((name): [string, number, number] => [name, 50, 200]),

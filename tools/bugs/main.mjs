@@ -10,7 +10,16 @@ const here = dirname(fileURLToPath(import.meta.url));
 const sets = ['classic', 'libraries', 'systems', 'unseen'];
 
 /** The kinds of schedule entry that only end a fault or annotate the run. */
-const notFaults = new Set(['restart', 'resume', 'heal', 'release', 'diskRelease', 'clockThaw', 'note', 'goal']);
+const notFaults = new Set([
+  'restart',
+  'resume',
+  'heal',
+  'release',
+  'diskRelease',
+  'clockThaw',
+  'note',
+  'goal',
+]);
 
 const usage = `usage: npm run bench -- bugs [PATTERN] [OPTIONS]
 
@@ -31,7 +40,16 @@ const print = (line) => process.stdout.write(`${line}\n`);
 
 function parseOptions() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }];
-  const options = { seeds: text, from: text, twins: text, out: text, rate: flag, shrink: flag, list: flag, help: flag };
+  const options = {
+    seeds: text,
+    from: text,
+    twins: text,
+    out: text,
+    rate: flag,
+    shrink: flag,
+    list: flag,
+    help: flag,
+  };
   try {
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const count = (name, otherwise) => {
@@ -40,7 +58,13 @@ function parseOptions() {
       return Number(given);
     };
     const pattern = new RegExp(positionals.join('|'));
-    return { ...values, pattern, seeds: count('seeds', 50), from: count('from', 1), twins: count('twins', 0) };
+    return {
+      ...values,
+      pattern,
+      seeds: count('seeds', 50),
+      from: count('from', 1),
+      twins: count('twins', 0),
+    };
   } catch (error) {
     return fail(`${error.message}\n\n${usage}`);
   }
@@ -89,7 +113,8 @@ function measureTwin({ variant }, { twins, from }) {
   return { twinSeeds: twins, falsePositives };
 }
 
-const columns = (name, ...cells) => name.padEnd(36) + cells.map((cell) => String(cell ?? '-').padStart(12)).join('');
+const columns = (name, ...cells) =>
+  name.padEnd(36) + cells.map((cell) => String(cell ?? '-').padStart(12)).join('');
 
 function printResult(result, { rate }) {
   const { name, seedsTried, failingSeeds, twinSeeds, falsePositives, otherFailures } = result;
@@ -103,8 +128,12 @@ function printResult(result, { rate }) {
       twinSeeds > 0 ? `${falsePositives.length}/${twinSeeds}` : undefined,
     ),
   );
-  for (const [label, failures] of [['FALSE POSITIVE', falsePositives], ['not the expected bug', otherFailures]])
-    for (const { seed, id, message } of failures.slice(0, 3)) print(`    ${label}, seed ${seed}: ${id}: ${message}`);
+  for (const [label, failures] of [
+    ['FALSE POSITIVE', falsePositives],
+    ['not the expected bug', otherFailures],
+  ])
+    for (const { seed, id, message } of failures.slice(0, 3))
+      print(`    ${label}, seed ${seed}: ${id}: ${message}`);
 }
 
 const options = parseOptions();

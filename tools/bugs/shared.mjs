@@ -19,7 +19,10 @@ export function defineCase(url, define) {
   const name = basename(fileURLToPath(new URL('.', url)));
   return (isFixed) => {
     const program = (file, options = {}) =>
-      node(fileURLToPath(new URL(file, url)), { ...options, env: { ...options.env, FIXED: isFixed ? '1' : '0' } });
+      node(fileURLToPath(new URL(file, url)), {
+        ...options,
+        env: { ...options.env, FIXED: isFixed ? '1' : '0' },
+      });
     return scenario({ name: isFixed ? `${name}-fixed` : name, ...define(program, isFixed) });
   };
 }

@@ -63,25 +63,23 @@ function replica(machine, bug) {
 }
 
 /** The fields of a scenario with three replicas and a register workload. `bug` is null for the twin. */
-export const chain = (bug) =>
-  ({
-    machines: { chain: callback((machine) => replica(machine, bug)) },
-    *workload(client) {
-      const { random, members } = client;
-      for (;;) {
-        const key = random.pick(['a', 'b']);
-        const value = `${client.number}-${random.between(0, 999_999_999)}`;
-        if (random.chance(1, 2)) yield* client.request(1, { key, value }, { timeoutMs: 300 });
-        else yield* client.request(random.pick(members), { key }, { timeoutMs: 300 });
-        yield* client.sleep(random.between(5, 50));
-      }
-    },
-    model: {
-      initial: null,
-      part: ({ key }) => key,
-      writes: ({ value }) => value !== undefined,
-      step: (now, { value }, response) =>
-        value ?? (response === undefined || response === now ? now : impossible),
-    },
-  });
-
+export const chain = (bug) => ({
+  machines: { chain: callback((machine) => replica(machine, bug)) },
+  *workload(client) {
+    const { random, members } = client;
+    for (;;) {
+      const key = random.pick(['a', 'b']);
+      const value = `${client.number}-${random.between(0, 999_999_999)}`;
+      if (random.chance(1, 2)) yield* client.request(1, { key, value }, { timeoutMs: 300 });
+      else yield* client.request(random.pick(members), { key }, { timeoutMs: 300 });
+      yield* client.sleep(random.between(5, 50));
+    }
+  },
+  model: {
+    initial: null,
+    part: ({ key }) => key,
+    writes: ({ value }) => value !== undefined,
+    step: (now, { value }, response) =>
+      value ?? (response === undefined || response === now ? now : impossible),
+  },
+});

@@ -7,7 +7,11 @@ export const variant = defineCase(import.meta.url, (program) => ({
     logs('ok');
     for (const failed of logs('failed')) {
       const idle = logs('idle').find(({ port }) => port === failed.port);
-      if (idle) return { message: 'a request failed on a socket that was closed for being idle', logs: [idle, failed] };
+      if (idle)
+        return {
+          message: 'a request failed on a socket that was closed for being idle',
+          logs: [idle, failed],
+        };
     }
   },
 }));

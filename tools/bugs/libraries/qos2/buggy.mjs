@@ -7,7 +7,9 @@ export const variant = defineCase(import.meta.url, (program) => ({
   recoveryMs: 30_000,
   check({ logs }) {
     // Sessions are kept in memory, so the guarantee ends when any process restarts.
-    const restart = logs('started').find(({ machine }, at, all) => all.findIndex((each) => each.machine === machine) < at);
+    const restart = logs('started').find(
+      ({ machine }, at, all) => all.findIndex((each) => each.machine === machine) < at,
+    );
     const received = logs('received').filter(({ atMs }) => restart === undefined || atMs < restart.atMs);
     unique(received, 'n');
     if (restart !== undefined) return;

@@ -3,5 +3,7 @@ import { defineCase } from '../../shared.mjs';
 import { chain } from '../chain.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';
-export const variant = defineCase(import.meta.url, (_, isFixed) => chain(isFixed ? null : 'head-passes-early'));
+export const variant = defineCase(import.meta.url, (_, isFixed) =>
+  chain(isFixed ? null : 'head-passes-early'),
+);
 export default variant(false);
