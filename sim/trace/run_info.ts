@@ -7,9 +7,15 @@
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
 import type { Activity } from './activity.ts';
-import type { CheckResult, Violation } from './violation.ts';
-import { MessageError } from '../base/message.ts';
+import type { Explanation } from './explanation.ts';
+import type { CheckResult, SourceLine, Violation } from './violation.ts';
+import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
+
+/** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
+export interface RunWarning extends StructuredMessage {
+  readonly location?: SourceLine;
+}
 
 export interface RunInfo {
   readonly build: string;
@@ -48,11 +54,15 @@ export interface RunInfo {
    * make the run nondeterministic.
    */
   readonly unseededWarnings?: readonly string[];
+  /** Differences from a real machine that the run met and survived. Absent if there are none. */
+  readonly warnings?: readonly RunWarning[];
   /**
    * The ids of client operations that are not steps of a workload script, such as lease renewals and
    * authentication. The operation numbers in `ClientLoad` skip them.
    */
   readonly unscriptedOperations?: readonly number[];
+  /** Why the run failed. Absent if it passed, or if it was saved without being explained. */
+  readonly explanation?: Explanation;
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
 }
