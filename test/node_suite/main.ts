@@ -30,7 +30,9 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const source = process.env['DETCD_NODE_SOURCE'];
 if (source === undefined)
-  command.error('DETCD_NODE_SOURCE is not set. Run .ci/fetch-node-source DIRECTORY, and set it to DIRECTORY.');
+  command.error(
+    'DETCD_NODE_SOURCE is not set. Run .ci/fetch-node-source DIRECTORY, and set it to DIRECTORY.',
+  );
 const folder = prepare(source);
 
 function simulateInChild(name: string): TestResult {

@@ -6,14 +6,16 @@ import { eligibleTests, expectedFailures, prepare, simulate } from './suite.ts';
 
 it('tells passing tests from those that fail, hang or use internals', () => {
   const source = mkdtempSync(join(tmpdir(), 'detcd-node-source-'));
-  for (const part of ['parallel', 'common', 'fixtures']) mkdirSync(join(source, 'test', part), { recursive: true });
+  for (const part of ['parallel', 'common', 'fixtures'])
+    mkdirSync(join(source, 'test', part), { recursive: true });
   const tests = {
     'test-timers-called': "setTimeout(require('../common').mustCall(), 10);",
     'test-timers-endless': 'setInterval(() => {}, 1000);',
     'test-timers-internal': "require('internal/timers');",
     'test-timers-never-called': "require('../common').mustCall();",
   };
-  for (const [name, text] of Object.entries(tests)) writeFileSync(join(source, `test/parallel/${name}.js`), text);
+  for (const [name, text] of Object.entries(tests))
+    writeFileSync(join(source, `test/parallel/${name}.js`), text);
   const folder = prepare(source);
   onTestFinished(() => [source, folder].forEach((path) => rmSync(path, { recursive: true })));
   expect(eligibleTests(folder).map((name) => simulate(folder, name))).toMatchObject([

@@ -6,7 +6,16 @@
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -56,12 +65,17 @@ export function prepare(source: string): string {
     name,
     text: readFileSync(join(here, 'common', `${name}.cjs`), 'utf8'),
   }));
-  const key = createHash('sha256').update(JSON.stringify([source, helpers])).digest('hex');
+  const key = createHash('sha256')
+    .update(JSON.stringify([source, helpers]))
+    .digest('hex');
   const folder = join(tmpdir(), `detcd-node-suite-${key.slice(0, 12)}`);
   if (existsSync(folder)) return folder;
   const draft = `${folder}-${process.pid}`;
   for (const part of ['parallel', 'common', 'fixtures'])
-    cpSync(join(source, 'test', part), join(draft, 'test', part), { recursive: true, verbatimSymlinks: true });
+    cpSync(join(source, 'test', part), join(draft, 'test', part), {
+      recursive: true,
+      verbatimSymlinks: true,
+    });
   for (const { name, text } of helpers) writeFileSync(join(draft, 'test/common', `${name}.js`), text);
   writeFileSync(join(draft, 'package.json'), '{}');
   renameSync(draft, folder);
@@ -118,7 +132,8 @@ export function simulate(folder: string, name: string, onLog?: (line: string) =>
     for (const line of seen.lines) onLog?.(line);
     const refusal = violations.find(({ property }) => property === 'process/fully-simulated');
     if (refusal !== undefined) return { name, outcome: 'refused', detail: refusal.message };
-    const detail = seen.lines.find((line) => /^(?:Uncaught|UNMET)/.test(line)) ?? violations[0]?.message ?? '';
+    const detail =
+      seen.lines.find((line) => /^(?:Uncaught|UNMET)/.test(line)) ?? violations[0]?.message ?? '';
     if (seen.code === undefined) return { name, outcome: 'hangs', detail };
     return { name, outcome: seen.code === 0 && violations.length === 0 ? 'pass' : 'differs', detail };
   } catch (error) {
