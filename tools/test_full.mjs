@@ -17,6 +17,7 @@ const parts = {
   browser: 'npm run test:browser',
   examples: 'npm run test:examples',
   package: 'npm run test:package',
+  node_suite: 'npm run node-suite && npm run node-suite -- --separate',
   fuzz: `npm run fuzz -- --time 60s --seed ${seed}`,
   long: 'npm run test:long',
   bench: 'npm run bench -- raft wal backend server watch sizes',
@@ -27,7 +28,7 @@ const usage = `usage: npm run test:full [PART...]
 Runs all parts, or the given ones, on a fresh seed. DETCD_TEST_SEED=N repeats an earlier run.
 
 ${Object.entries(parts)
-  .map(([name, command]) => `  ${name.padEnd(10)}${command.replace(`--seed ${seed}`, '--seed N')}`)
+  .map(([name, command]) => `  ${name.padEnd(12)}${command.replace(`--seed ${seed}`, '--seed N')}`)
   .join('\n')}`;
 
 const print = (line) => process.stdout.write(`${line}\n`);

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [unit, node24, lint, oracle, browser, examples, package, fuzz, long, bench]
+        part: [unit, node24, lint, oracle, browser, examples, package, node_suite, fuzz, long, bench]
     timeout-minutes: 120
     runs-on: ubuntu-latest
     container:
@@ -26,6 +26,8 @@ jobs:
         with:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
       - run: bash .ci/install-oracles
+      - if: matrix.part == 'node_suite'
+        run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"
       - run: npm run test:full ${{ matrix.part }}
         env:
           DETCD_REQUIRE_ORACLES: 1

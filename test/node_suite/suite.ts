@@ -20,7 +20,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
-import { node, run } from '../../sim/api/library.ts';
+import type * as Library from '../../sim/api/library.ts';
+
+// The bundle loads three times faster than the compiled modules, and `--separate` loads it once per test.
+const { node, run } = (await import(new URL('dist/program/library.js', packageRoot).href)) as typeof Library;
 
 const root = fileURLToPath(packageRoot);
 const here = join(root, 'test/node_suite');
@@ -130,7 +133,7 @@ export function simulate(folder: string, name: string, onLog?: (line: string) =>
       { seed: 1 },
     );
     for (const line of seen.lines) onLog?.(line);
-    const refusal = violations.find(({ property }) => property === 'process/fully-simulated');
+    const refusal = violations.find(({ id }) => id === 'process/fully-simulated');
     if (refusal !== undefined) return { name, outcome: 'refused', detail: refusal.message };
     const detail =
       seen.lines.find((line) => /^(?:Uncaught|UNMET)/.test(line)) ?? violations[0]?.message ?? '';
