@@ -64,8 +64,8 @@ const definitionSchema = z.strictObject({
   fields: z
     .record(z.string(), fieldType)
     .refine(
-      (fields) => !('kind' in fields || 'atNs' in fields),
-      'an object without the reserved names kind and atNs',
+      (fields) => !('kind' in fields || 'atNs' in fields || 'trigger' in fields),
+      'an object without the reserved names kind, atNs and trigger',
     ),
   apply: syncFunction,
   describe: syncFunction,
@@ -101,7 +101,7 @@ export function defineFault<const Kind extends string, Of extends Fields, Contex
     'defineFault()',
   );
   const actionOf = (values: object): AnyAction => ({ kind, ...values });
-  const valuesOf = ({ kind: _kind, atNs: _atNs, ...values }: AnyAction & { readonly atNs?: number }) =>
+  const valuesOf = ({ kind: _kind, atNs: _atNs, trigger: _trigger, ...values }: AnyAction & { readonly atNs?: number; readonly trigger?: unknown }) =>
     values as ValuesOf<Of>;
   return {
     kind,

@@ -69,6 +69,13 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   readonly isAnnotation?: true;
   /**
+   * Set if a process cannot be subjected to this fault in the middle of a turn. At an I/O boundary, it then
+   * takes effect when the turn ends, at the same virtual time.
+   *
+   * @internal
+   */
+  readonly waitsForTurn?: true;
+  /**
    * Set if this fault type only sends a request and breaks nothing. The viewer draws it as a note.
    *
    * @internal

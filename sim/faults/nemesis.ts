@@ -8,10 +8,11 @@
 import * as z from 'zod';
 import { checkInput, syncFunction, UsageError, wholeNumber } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
+import { type Boundary, type BoundaryKind, boundaryKinds } from '../world/boundaries.ts';
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { RandomStream } from '../world/random.ts';
-import { type Script, sleep, until } from '../world/script.ts';
+import { type Script, sleep, until, untilBoundary } from '../world/script.ts';
 import { driftPpmMax } from '../world/time.ts';
 import type { CustomFault } from './define.ts';
 import { latencyChange } from './disk.ts';
@@ -64,6 +65,20 @@ export interface RandomFault {
   heal(): void;
 }
 
+/** Selects I/O boundaries. A boundary must meet all the conditions that are given. */
+export interface BoundaryFilter {
+  /** One kind or several. A service may define more kinds, such as etcd's `vote`. */
+  readonly kind?: BoundaryKind | (string & {}) | readonly (BoundaryKind | (string & {}))[];
+  /** A machine, a group or a list of them (default: all machines except the workload's clients). */
+  readonly machine?: MachineRef | MachineList;
+  /** A part of the file's path or of the peer's name, or a pattern for it. */
+  readonly target?: string | RegExp;
+  /** A part of the logged line or of the message's type, or a pattern for it. */
+  readonly text?: string | RegExp;
+  /** Any other condition. It must not inject faults. */
+  readonly where?: (boundary: Boundary) => boolean;
+}
+
 /** What a nemesis needs from its run. */
 export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
   readonly lanes: readonly Lane[];
@@ -72,6 +87,8 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
   readonly record: readonly ScheduledFault[];
+  /** The kinds of boundary that the services define. */
+  readonly serviceBoundaryKinds: readonly string[];
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
   hasReached(goal: string): boolean;
@@ -91,6 +108,22 @@ export const usualDisk = { syncMinMs: 0.3, syncMeanMs: 1.7 };
 
 const aCount = wholeNumber(0);
 const repetitions = z.union([aCount, z.literal(Infinity)]);
+
+const aPattern = z.union([z.string(), z.instanceof(RegExp)]);
+
+const filterSchema = z
+  .strictObject({
+    kind: z.union([z.string(), z.array(z.string())]),
+    machine: z.unknown(),
+    target: aPattern,
+    text: aPattern,
+    where: syncFunction,
+  })
+  .partial();
+
+function contains(text: string, pattern: string | RegExp = ''): boolean {
+  return typeof pattern === 'string' ? text.includes(pattern) : text.search(pattern) >= 0;
+}
 
 const genericVerbs: FaultMethods = verbsOf(genericFaults);
 
@@ -326,6 +359,47 @@ export class Nemesis implements VerbHost {
   until(condition: () => boolean, timeoutMs: number): Script<boolean> {
     checkArguments('until', { condition, timeoutMs }, { condition: syncFunction, timeoutMs: aTimeout });
     return until(condition, timeoutMs);
+  }
+
+  /**
+   * Waits until a process passes an I/O boundary that matches, and returns it. Returns null if `timeoutMs`
+   * passes first (default: never). Throws UsageError for an unknown kind or machine.
+   *
+   * The script resumes inside the process's turn, so a `kill` or `crash` before its next wait lands exactly at
+   * the boundary. A pause or a SIGTERM takes effect when that turn ends.
+   *
+   * @example
+   * import type { Nemesis, Script } from 'detcd';
+   *
+   * export function* crashBeforeSync(nemesis: Nemesis): Script {
+   *   yield* nemesis.untilBoundary({ machine: 'db', kind: 'write', target: 'wal' });
+   *   yield* nemesis.bounce('db', 100, 'drop');
+   * }
+   */
+  untilBoundary(filter: BoundaryFilter, timeoutMs = Infinity): Script<Boundary | null> {
+    checkArguments('untilBoundary', { timeoutMs }, { timeoutMs: aTimeout });
+    const { kind, machine, target, text, where } = checkInput(filterSchema, filter, 'untilBoundary');
+    const kinds: readonly string[] | undefined = kind === undefined ? undefined : [kind].flat();
+    const known = [...new Set([...boundaryKinds, ...this.host.serviceBoundaryKinds])];
+    const unknown = kinds?.find((each) => !known.includes(each));
+    if (unknown !== undefined)
+      throw new UsageError(`untilBoundary: there is no kind "${unknown}": use ${known.join(', ')}.`);
+    const machines = machine === undefined ? undefined : this.machines([machine].flat());
+    return untilBoundary(
+      (each) =>
+        (kinds?.includes(each.kind) ?? true) &&
+        (machines?.includes(each.machine) ?? this.host.lanes[each.machine]?.kind !== 'client') &&
+        contains(each.target, target) &&
+        contains(each.text, text) &&
+        (where?.(each) ?? true),
+      timeoutMs,
+    );
+  }
+
+  /** Like `untilBoundary`, but waits until any machine logs a line that contains or matches `text`. */
+  untilLog(text: string | RegExp, timeoutMs = Infinity): Script<Boundary | null> {
+    checkArguments('untilLog', { text, timeoutMs }, { text: aPattern, timeoutMs: aTimeout });
+    return this.untilBoundary({ kind: 'log', text }, timeoutMs);
   }
 
   /** Waits for a leader (other than `except`) and returns it, or 0 after the timeout. */

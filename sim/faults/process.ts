@@ -128,6 +128,7 @@ const restart = fault('restart', { member: aMachine })({
 
 const pause = fault('pause', { member: aMachine })({
   does: 'pauses the process and queues its events. Its disk keeps working',
+  waitsForTurn: true,
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     if (machine.acceptsSignals && !machine.paused) machine.pause(cause);
@@ -149,6 +150,7 @@ const pause = fault('pause', { member: aMachine })({
 
 const resume = fault('resume', { member: aMachine })({
   does: 'resumes the process, which handles the queued events in order',
+  waitsForTurn: true,
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     if (machine.paused) machine.resume(cause);
@@ -171,6 +173,7 @@ const resume = fault('resume', { member: aMachine })({
 
 const stop = fault('stop', { member: aMachine })({
   does: 'SIGTERM: the process exits after syncing everything (trace event `stopped`)',
+  waitsForTurn: true,
   permits: (world, action) => world.machine(action.member).acceptsSignals,
   apply: (world, action, cause) => world.machine(action.member).terminate(cause),
   describe: (action, nameOf) =>

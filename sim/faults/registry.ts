@@ -20,6 +20,7 @@ import {
 import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
 import { genericFaults, type ScheduledFault, type FaultAction, formatShortTime } from './schedule.ts';
 import { networkFaults } from './network.ts';
+import { describeTrigger, type FaultTrigger, triggerSchema } from './trigger.ts';
 
 /** The part of a service that declares its fault types. */
 export interface FaultSource {
@@ -41,7 +42,7 @@ export interface MenuItem {
   readonly action: FaultAction;
 }
 
-const entrySchema = z.object({ atNs: nanoseconds, kind: z.string() });
+const entrySchema = z.object({ atNs: nanoseconds, kind: z.string(), trigger: triggerSchema.optional() });
 const targetGroups = {
   member: 'Process',
   link: 'Network link',
@@ -145,8 +146,13 @@ export class FaultRegistry {
   /** Validates a fault schedule and returns it stably sorted by time. Throws UsageError. */
   parseSchedule(entries: readonly unknown[], lanes: readonly Lane[]): readonly ScheduledFault[] {
     for (const [index, entry] of entries.entries()) {
-      const { atNs: _, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
-      this.checkAction(action, lanes, `fault ${index + 1} (${action.kind})`);
+      const { atNs: _, trigger, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
+      const subject = `fault ${index + 1} (${action.kind})`;
+      this.checkAction(action, lanes, subject);
+      if (trigger !== undefined && trigger.machine >= lanes.length)
+        throw new UsageError(
+          `${subject}: \`trigger.machine\` is ${trigger.machine}, which is not a machine of this run: use 1 to ${lanes.length - 1}.`,
+        );
     }
     return (entries as readonly ScheduledFault[]).toSorted((a, b) => a.atNs - b.atNs);
   }
@@ -168,10 +174,11 @@ export class FaultRegistry {
   /** Parses the JSON text of a `fault` trace event. Returns the fault, or null if the text is malformed. */
   actionIn(text: string): FaultAction | null {
     try {
-      const action = JSON.parse(text) as FaultAction;
-      const { kind, ...values } = action;
+      const action = JSON.parse(text) as FaultAction & { readonly trigger?: unknown };
+      const { kind, trigger, ...values } = action;
       const known = this.byKind.get(kind);
       return typeof kind === 'string' &&
+        triggerSchema.optional().safeParse(trigger).success &&
         (known === undefined || schemaOf(known.fields).safeParse(values).success)
         ? action
         : null;
@@ -182,12 +189,16 @@ export class FaultRegistry {
 
   // --- Describing faults for reports and the viewer
 
-  /** Describes a fault: `crash n2, unsynced writes are lost`. */
-  describe(action: AnyAction, { lanes, faultDescriptions }: FaultNames): StructuredMessage {
-    return (
+  /** Describes a fault, with its trigger if it has one: `kill n2, right after n2 truncates state.json`. */
+  describe(
+    { trigger, ...action }: AnyAction & { readonly trigger?: FaultTrigger },
+    { lanes, faultDescriptions }: FaultNames,
+  ): StructuredMessage {
+    const fault =
       this.find(action)?.describe(action, namesOf(lanes)) ??
-      verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind)
-    );
+      verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind);
+    if (trigger === undefined) return fault;
+    return msg('fault/triggered', '{fault}, {trigger}', { fault, trigger: describeTrigger(trigger, namesOf(lanes)) });
   }
 
   /** Describes a scheduled fault: `at 2.541 s  crash n2, unsynced writes are lost`. */
@@ -270,7 +281,13 @@ export class FaultRegistry {
       };
       return { one, many };
     };
-    return schedule.flatMap((entry) => mapReferences(this.find(entry)?.fields ?? {}, entry, mapperFor) ?? []);
+    return schedule.flatMap((entry) => {
+      const { trigger } = entry;
+      const mapped = mapReferences(this.find(entry)?.fields ?? {}, entry, mapperFor);
+      if (mapped === null || trigger === undefined) return mapped ?? [];
+      const machine = endpoints.get(trigger.machine);
+      return machine === undefined ? [] : { ...mapped, trigger: { ...trigger, machine } };
+    });
   }
 }
 

@@ -10,6 +10,7 @@ import { type AnyAction, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
 import { networkFaults } from './network.ts';
 import { endFaults, lifeFaults } from './process.ts';
+import type { FaultTrigger } from './trigger.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
@@ -61,8 +62,11 @@ type ActionIn<Of> = Of extends {
  */
 export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
 
-/** One entry of a fault schedule: a fault and the time at which it is injected. */
-export type ScheduledFault = { readonly atNs: number } & FaultAction;
+/**
+ * One entry of a fault schedule: a fault and the time at which it is injected. With a `trigger`, the fault
+ * waits from that time on for an I/O boundary, and lands there.
+ */
+export type ScheduledFault = { readonly atNs: number; readonly trigger?: FaultTrigger } & FaultAction;
 
 /** Formats a time to the millisecond: `2.541 s`. Checkers' messages use a more precise format. */
 export function formatShortTime(atNs: number): string {

@@ -506,10 +506,14 @@ function sendRequest(
           : { status: 'ok', response: copyData(response, 'a response') },
         server.cause,
       );
+      host.boundary('send', machine.number, response === refused ? 'refusal' : 'response');
     };
     host.enter(
       event,
-      () => process.onRequest?.(copyData(request), respond, machine.number - world.sizes.machines),
+      () => {
+        host.boundary('receive', machine.number, 'request');
+        return process.onRequest?.(copyData(request), respond, machine.number - world.sizes.machines);
+      },
       'onRequest',
     );
   });

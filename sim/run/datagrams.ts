@@ -123,7 +123,7 @@ function bytesIn(data: unknown): number {
 }
 
 /** Returns a message's name on the timeline: its `type` or `kind`, or the first word of a string. */
-function typeNameOf(data: unknown): string {
+export function typeNameOf(data: unknown): string {
   if (typeof data === 'string') return data.split(' ', 1)[0] ?? '';
   if (typeof data !== 'object' || data === null) return 'message';
   const { type, kind } = data as { readonly type?: unknown; readonly kind?: unknown };

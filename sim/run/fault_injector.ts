@@ -3,7 +3,8 @@
  *
  *     validate -> applicable now? -> allowed by the disk policy? -> record -> trace -> apply
  *
- * A fault that is inapplicable or not allowed is not recorded, so a replay never sees it.
+ * A fault that is inapplicable or not allowed is not recorded, so a replay never sees it. A fault that is
+ * injected at an I/O boundary is recorded with that boundary as its trigger (see faults/trigger.ts).
  */
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
@@ -14,6 +15,8 @@ import { referencesIn } from '../faults/fields.ts';
 import { genericFaults, type ScheduledFault, type FaultAction } from '../faults/schedule.ts';
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../faults/nemesis.ts';
 import { FaultRegistry } from '../faults/registry.ts';
+import { boundaryOf, type FaultTrigger, triggerAt } from '../faults/trigger.ts';
+import { siteOf } from '../world/boundaries.ts';
 import { VirtualMachine } from './machine.ts';
 import { type NodeStatus, ProcessMachine } from './process.ts';
 import type { MachineGroup, World } from './world.ts';
@@ -39,6 +42,11 @@ export interface FaultHooks<Verbs = unknown> {
    * Whether the service tags its messages with raft's types, so that `only` can select them (default false).
    */
   readonly hasTypedMessages?: boolean;
+  /**
+   * The kinds of I/O boundary that its machines report besides the generic ones (default: none).
+   * @internal
+   */
+  readonly boundaryKinds?: readonly string[];
   /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
   verbs?(nemesis: Nemesis): Verbs;
 }
@@ -133,8 +141,35 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   schedule(schedule: readonly ScheduledFault[]): void {
     this.faults.parseSchedule(schedule, this.lanes);
     schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
-    for (const { atNs, ...action } of schedule)
-      this.world.scheduleFault(atNs, () => this.isSuspended || this.perform(action, true));
+    const inject = (action: AnyAction): boolean => this.isSuspended || this.perform(action, true);
+    for (const [index, { atNs, trigger, ...action }] of schedule.entries()) {
+      if (trigger === undefined) this.world.scheduleFault(atNs, () => inject(action));
+      else
+        this.awaitTrigger(atNs, trigger, () => {
+          inject(action);
+          // If an edit of the schedule made the fault land after its repair, it must still last as long.
+          const { nowNs } = this;
+          for (const { atNs: dueNs, trigger: _, ...later } of schedule.slice(index + 1))
+            if (dueNs > atNs && dueNs <= nowNs && this.mayRepair(later, action))
+              this.world.scheduleFault(nowNs + dueNs - atNs, () => inject(later));
+        });
+    }
+  }
+
+  private awaitTrigger(fromNs: number, trigger: FaultTrigger, inject: () => void): void {
+    const site = siteOf(boundaryOf(trigger));
+    let { skip = 0 } = trigger;
+    this.world.scheduleFaultAtBoundary(
+      (boundary) => this.nowNs >= fromNs && boundary.site === site && skip-- === 0,
+      inject,
+    );
+  }
+
+  /** Whether `later` is a repair of everything, or of a machine that `fault` names. */
+  private mayRepair(later: FaultAction, fault: FaultAction): boolean {
+    if (!this.faults.isRepair(later) || this.faults.isRepair(fault)) return false;
+    const repaired = this.referencesOf(later).map(({ number }) => number);
+    return repaired.length === 0 || this.referencesOf(fault).some(({ number }) => repaired.includes(number));
   }
 
   /** Heals the network and the services' own faults. */
@@ -176,11 +211,16 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     if (rules.permits?.(context, action) === false) return false;
     const harm = rules.harms?.(context, action) ?? null;
     if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;
-    if (isRecorded) this.record.push({ atNs: this.nowNs, ...action } as ScheduledFault);
-    const text = JSON.stringify(action);
+    const { world } = this;
+    const { current: boundary } = world.boundaries;
+    const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };
+    if (isRecorded) this.record.push({ atNs: this.nowNs, ...placed } as ScheduledFault);
     if (owner !== undefined)
-      this.descriptions.set(text, rules.describe(action, (each) => this.world.nameOf(each)).message);
-    rules.apply(context, action, rules.isAnnotation === true ? -1 : this.world.addEvent('fault', text));
+      this.descriptions.set(JSON.stringify(action), rules.describe(action, (each) => world.nameOf(each)).message);
+    const apply = (): void =>
+      rules.apply(context, action, rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)));
+    if (boundary === null || rules.waitsForTurn !== true) apply();
+    else world.boundaries.afterTurn(() => rules.permits?.(context, action) === false || apply());
     return true;
   }
 
@@ -260,6 +300,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   get nowNs(): number {
     return this.world.scheduler.nowNs;
+  }
+
+  get serviceBoundaryKinds(): readonly string[] {
+    return this.services.flatMap(({ hooks }) => hooks.boundaryKinds ?? []);
   }
 
   machine(member: number): VirtualMachine {

@@ -16,11 +16,12 @@ import { dataText } from '../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';
 import type { Property } from '../trace/violation.ts';
+import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
 import { TcpSockets } from '../world/tcp.ts';
-import { copyData, ProgramError, sendMessage } from './datagrams.ts';
+import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
 import { tcpOf } from './tcp_bridge.ts';
@@ -112,6 +113,15 @@ export function withoutWatchdog<Result>(wait: () => Result): Result {
  */
 export class ScenarioCodeError extends UsageError {}
 
+/**
+ * Thrown by a system call of a process that has ended, for example because a fault landed at the call's I/O
+ * boundary. It unwinds the process's code, and `ProcessHost.enter` discards it.
+ */
+export class ProcessEnded extends Error {
+  /** Always `ProcessEnded`. */
+  override readonly name = 'ProcessEnded';
+}
+
 /** Arming more timers than this without any virtual time passing counts as an endless loop. */
 const timersAtOnceMax = 100_000;
 const framesShown = 4;
@@ -133,6 +143,8 @@ export class ProcessHost {
   status = initialStatus;
   /** Whether the process has exited, crashed or been killed. */
   hasEnded = false;
+  /** Whether the process's code has been unwound with ProcessEnded. */
+  private wasInterrupted = false;
   private readonly onExit: (code: number) => void;
   private timersAtOnce = { atNs: 0, count: 0 };
 
@@ -163,6 +175,33 @@ export class ProcessHost {
   /** Nanoseconds since 1970 on the machine's clock. It can jump. */
   wallNs(): bigint {
     return this.machine.clock.wallNs();
+  }
+
+  /**
+   * Passes an I/O boundary, at which a fault can land. The host's own system calls do this, so a runtime needs
+   * it only for effects that it adds. `target` is a path or a peer's number, and `text` is a logged line or a
+   * message's type. Throws ProcessEnded if a fault ends the process here.
+   */
+  boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
+    const { world, machine } = this;
+    if (this.hasEnded || !world.boundaries.isWatched) return;
+    const boundary = {
+      machine: machine.number,
+      kind,
+      target: typeof target === 'number' ? world.nameOf(target) : target,
+      text,
+    };
+    // A service's own machine may be in the middle of work that it cannot abandon.
+    if (machine instanceof ProcessMachine) world.boundaries.pass(boundary);
+    else world.boundaries.passAfterTurn(boundary);
+    this.checkRunning();
+  }
+
+  /** Throws ProcessEnded if the process has ended. */
+  checkRunning(): void {
+    if (!this.hasEnded) return;
+    this.wasInterrupted = true;
+    throw new ProcessEnded('the process has ended');
   }
 
   /** Calls back after a delay on the machine's clock. */
@@ -201,14 +240,19 @@ export class ProcessHost {
         `send: expected the name or number of a single machine that can receive datagrams, got ${to}`,
       );
     const payload = copyData(message);
+    const type = typeNameOf(payload);
     sendMessage(world, machine, receiver, payload, description, (event) => {
-      // A copy for each delivery, because the same datagram may arrive twice.
       receiver.host?.enter(
         event,
-        () => receiver.process?.onMessage?.(copyData(payload), machine.number),
+        () => {
+          receiver.host?.boundary('receive', machine.number, type);
+          // A copy for each delivery, because the same datagram may arrive twice.
+          return receiver.process?.onMessage?.(copyData(payload), machine.number);
+        },
         'onMessage',
       );
     });
+    this.boundary('send', target, type);
   }
 
   /** Logs a line, which properties can read with `logs()`. `fields` is the JSON of a logged object. */
@@ -220,6 +264,7 @@ export class ProcessHost {
     const { number, cause } = this.machine;
     const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
     logs.add({ machine: this.name, atNs: trace.nowNs, event, text, fields });
+    this.boundary('log', '', text);
   }
 
   /**
@@ -284,8 +329,11 @@ export class ProcessHost {
       if (discardPromise(watched('callback', callback)))
         throw new ProgramError(name + ' returned a Promise: it must be synchronous');
     } catch (thrown) {
+      if (thrown instanceof ProcessEnded) return;
       const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;
       if (error instanceof UsageError) throw error;
+      // The program caught ProcessEnded and threw something else. A real one would not have got that far.
+      if (this.wasInterrupted) return;
       this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
       this.exit(1);
     }
@@ -342,6 +390,7 @@ export class ProcessMachine<Running extends Process = Process> extends VirtualMa
     host.enter(
       this.sharedWorld.trace.add(Kind.boot, this.number, -1, incarnation),
       () => {
+        host.boundary('boot');
         const process = this.runtime.start(host);
         if (!host.hasEnded) this.process = process;
         return process;

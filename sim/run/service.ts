@@ -206,6 +206,7 @@ export const instanceSchema: z.ZodType = z
     recordedOptions: z.object({}),
     groupView: z.object({}),
     diskPolicy: z.object({}),
+    boundaryKinds: z.array(z.string()),
     verbs: syncFunction,
     isReady: syncFunction,
     setup: syncFunction,

@@ -20,10 +20,11 @@ import {
   type ViolationContext,
   violationKey,
 } from '../trace/violation.ts';
+import { Boundaries, type Boundary, type PassedBoundary } from '../world/boundaries.ts';
 import type { Dns } from '../world/dns.ts';
 import { type LinkParameters, VirtualNetwork } from '../world/network.ts';
 import { RandomStream } from '../world/random.ts';
-import { type Script, ScriptRunner, wakeDelayNs } from '../world/script.ts';
+import { type BoundaryWait, isBoundaryWait, type Script, ScriptRunner, type ScriptWait, wakeDelayNs } from '../world/script.ts';
 import { Scheduler } from '../world/time.ts';
 import { type ClientNote, Logs } from './logs.ts';
 
@@ -100,6 +101,8 @@ export class World implements Topology {
   /** @internal */
   readonly trace = new Trace();
   /** @internal */
+  readonly boundaries = new Boundaries(this.scheduler);
+  /** @internal */
   readonly network: VirtualNetwork;
   /** The parameters of a link without faults. */
   readonly links: LinkParameters;
@@ -159,6 +162,8 @@ export class World implements Topology {
   private isNemesisStopped = false;
   /** Counts calls of `stopNemesis`. A fault that was scheduled before the last one does nothing. */
   private faultEpoch = 0;
+  /** The functions that cancel the pending calls of `scheduleFaultAtBoundary`. */
+  private readonly boundaryWaits = new Set<() => void>();
   private operationCount = 0;
 
   /** @internal */
@@ -212,6 +217,7 @@ export class World implements Topology {
         payload,
         target,
       );
+    this.boundaries.endTurn();
     for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
   }
 
@@ -252,16 +258,47 @@ export class World implements Topology {
   }
 
   /**
+   * Runs `inject` at the first I/O boundary that matches. Returns a function that cancels the wait, and
+   * returns whether it was still pending.
+   * @internal
+   */
+  scheduleFaultAtBoundary(
+    matches: (boundary: PassedBoundary) => boolean,
+    inject: (boundary: Boundary) => void,
+  ): () => boolean {
+    const stopListening = this.boundaries.listen((boundary) => {
+      if (matches(boundary) && cancel()) inject(boundary);
+    });
+    const cancel = (): boolean => {
+      stopListening();
+      return this.boundaryWaits.delete(cancel);
+    };
+    this.boundaryWaits.add(cancel);
+    return cancel;
+  }
+
+  /**
    * Runs a fault script. Several can run at the same time.
    * @internal
    */
   startNemesis(script: Script, delayNs = 0): void {
     const { scheduler } = this;
     const runner = new ScriptRunner(script);
-    const wake = (): void => {
-      const wait = this.isNemesisStopped ? null : runner.wake(scheduler.nowNs);
-      if (wait !== null) this.scheduleFault(scheduler.nowNs + wakeDelayNs(wait), wake);
+    // A replay applies a fault without a trigger before all events of its time. At a boundary, some of those
+    // have already run, so the script cannot wake up again at the same time.
+    const timeAfter = (ns: number): number =>
+      scheduler.nowNs + (this.boundaries.current === null ? ns : Math.max(1, ns));
+    const proceed = (wait: ScriptWait | null): void => {
+      if (wait === null) return;
+      if (isBoundaryWait(wait)) awaitBoundary(wait);
+      else this.scheduleFault(timeAfter(wakeDelayNs(wait)), wake);
     };
+    const awaitBoundary = ({ matches, timeoutNs }: BoundaryWait): void => {
+      const resume = (boundary: Boundary | null): void => proceed(runner.resume(scheduler.nowNs, boundary));
+      const cancel = this.scheduleFaultAtBoundary(matches, resume);
+      if (timeoutNs < Infinity) this.scheduleFault(timeAfter(timeoutNs), () => cancel() && resume(null));
+    };
+    const wake = (): void => proceed(this.isNemesisStopped ? null : runner.wake(scheduler.nowNs));
     this.scheduleFault(scheduler.nowNs + delayNs, wake);
   }
 
@@ -272,6 +309,7 @@ export class World implements Topology {
   stopNemesis(): void {
     this.isNemesisStopped = true;
     this.faultEpoch++;
+    for (const cancel of this.boundaryWaits) cancel();
   }
 
   /**

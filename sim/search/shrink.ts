@@ -145,7 +145,7 @@ function passesFor(
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
-    { name: 'faultSchedule', run: (search) => removeEntries(search, () => true) },
+    { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'input', run: (search) => shrinkInput(search, request, true) },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
@@ -196,7 +196,7 @@ function shrinkKeepingTime(
     {
       name: 'repairs',
       // Remove a repair only if the run behaves the same without it.
-      run: () => removeEntries(search, repairs, ({ trace }) => isSameBehaviour(trace, search.file.trace)),
+      run: () => removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
     },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
   ];
@@ -255,14 +255,26 @@ function resetKnobs(search: Search): void {
 
 type EntryFilter = (entry: ScheduledFault) => boolean;
 
+/** How much later a triggered fault may land, once the removal of other faults has shifted the run. */
+const triggerSlackMs = 1000;
+
+interface RemovalOptions {
+  /** Can reject a run that reproduces the violation. */
+  readonly allows?: (file: RunFile) => boolean;
+  /** Whether the fault phase may be extended, so that it does not end before a triggered fault lands. */
+  readonly mayExtend?: boolean;
+}
+
 /** Removes as many of the selected entries of the fault schedule as possible. */
-function removeEntries(search: Search, selects: EntryFilter, allows?: (file: RunFile) => boolean): void {
+function removeEntries(search: Search, selects: EntryFilter, { allows, mayExtend = false }: RemovalOptions = {}): void {
   removeChunks(search.current.faultSchedule.filter(selects), (rests) => {
     const { current } = search;
     const candidates = mapped(rests, (rest) => {
       const kept = new Set(rest);
       const faultSchedule = current.faultSchedule.filter((each) => kept.has(each) || !selects(each));
-      return { ...current, faultSchedule };
+      const last = mayExtend ? faultSchedule.findLast(({ trigger }) => trigger !== undefined) : undefined;
+      const neededMs = last === undefined ? 0 : Math.ceil(last.atNs / nsPerMs) + triggerSlackMs;
+      return { ...current, faultSchedule, durationMs: Math.max(current.durationMs, neededMs) };
     });
     const position = search.attemptFirst(candidates, allows);
     return position < 0 ? null : { position, left: search.current.faultSchedule.filter(selects) };
@@ -611,7 +623,7 @@ function simplifyActions(search: Search, faults: FaultRegistry, selects: EntryFi
 
 function replaceAt(search: Search, index: number, action: FaultAction): boolean {
   const faultSchedule = search.current.faultSchedule.map((each, i): ScheduledFault =>
-    i === index ? { ...action, atNs: each.atNs } : each,
+    i === index ? { ...action, atNs: each.atNs, ...(each.trigger && { trigger: each.trigger }) } : each,
   );
   return search.attempt({ ...search.current, faultSchedule });
 }

@@ -3,6 +3,7 @@
  * with the result, so they do not depend on microtasks.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import type { Boundary } from './boundaries.ts';
 import { watched } from './open_call.ts';
 
 /** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
@@ -24,6 +25,18 @@ interface Until {
 export interface HostWait {
   readonly kind: string;
   readonly [detail: string]: unknown;
+}
+
+/** What a fault script yields to wait for an I/O boundary. It is resumed with the boundary, or null. */
+export interface BoundaryWait extends HostWait {
+  readonly kind: 'boundary';
+  readonly matches: (boundary: Boundary) => boolean;
+  /** May be Infinity. */
+  readonly timeoutNs: number;
+}
+
+export function isBoundaryWait(wait: ScriptWait): wait is BoundaryWait {
+  return wait.kind === 'boundary';
 }
 
 export function isSleep(wait: ScriptWait): wait is Sleep {
@@ -64,6 +77,12 @@ function nanoseconds(ms: number, what: string): number {
 /** Waits until the condition holds; returns whether it did within the timeout. */
 export function* until(condition: () => boolean, timeoutMs: number): Script<boolean> {
   return (yield { kind: 'until', condition, timeoutNs: nanoseconds(timeoutMs, 'until') }) as boolean;
+}
+
+/** Waits for a boundary that matches. Returns null on timeout. Only a fault script can wait like this. */
+export function* untilBoundary(matches: BoundaryWait['matches'], timeoutMs: number): Script<Boundary | null> {
+  const timeoutNs = timeoutMs === Infinity ? Infinity : nanoseconds(timeoutMs, 'untilBoundary');
+  return (yield { kind: 'boundary', matches, timeoutNs }) as Boundary | null;
 }
 
 /**

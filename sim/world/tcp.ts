@@ -9,6 +9,7 @@
  *     the process is paused        its kernel accepts connections and data until the window is full
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { BoundaryKind } from './boundaries.ts';
 import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
 
 /** One end of a connection. */
@@ -71,6 +72,7 @@ export interface TcpOwner {
   readonly machine: { readonly number: number; readonly cause: number };
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: (lostPower: boolean) => void): void;
+  boundary(kind: BoundaryKind, peer: number): void;
 }
 
 /** Options of `listen`. */
@@ -274,6 +276,7 @@ export class TcpSocket {
     this.unconsumedBytes += bytes.length;
     for (let at = 0; at < bytes.length; at += segmentBytesMax)
       this.send('data', new Uint8Array(bytes.subarray(at, at + segmentBytesMax)));
+    this.boundary('send');
   }
 
   /** Calls `callback` once, as soon as `windowBytes` is not negative. */
@@ -294,8 +297,10 @@ export class TcpSocket {
 
   /** Ends the outgoing stream. The socket still receives. */
   shutDown(): void {
-    if (!this.isShutDown) this.send('close');
+    if (this.isShutDown) return;
+    this.send('close');
     this.isShutDown = true;
+    this.boundary('close');
   }
 
   /** Releases the socket. With `reset` the peer gets ECONNRESET instead of the end of the stream. */
@@ -394,6 +399,7 @@ export class TcpSocket {
     peer.send(binding === undefined ? 'reset' : 'accept', noBytes, event);
     peer.post(event, () => {
       if (binding === undefined || tcp.bindings.get(keyOf(remote)) !== binding) return peer.close('reset');
+      peer.boundary('accept');
       const handler = binding.accept(peer);
       if (binding.sockets.open.has(peer)) peer.handler = handler;
     });
@@ -413,14 +419,25 @@ export class TcpSocket {
       if (type === 'reset') this.fail(this.peer?.sockets === null ? 'ECONNREFUSED' : 'ECONNRESET', event);
       else if (this.state !== 'open') {
         if (type !== 'close') this.send('reset', noBytes, event);
-      } else if (type === 'accept') this.post(event, () => this.handler?.onConnected?.());
-      else this.post(event, () => this.handler?.onData(type === 'data' ? bytes : null));
+      } else if (type === 'accept') this.deliver(event, 'connect', (handler) => handler.onConnected?.());
+      else this.deliver(event, 'receive', (handler) => handler.onData(type === 'data' ? bytes : null));
     }
   }
 
   private fail(code: TcpErrorCode, event: number): void {
     if (this.state === 'open') this.post(event, () => this.handler?.onError(code));
     this.state = 'dead';
+  }
+
+  private deliver(cause: number, kind: BoundaryKind, callback: (handler: TcpHandler) => void): void {
+    this.post(cause, () => {
+      if (this.handler !== null) this.boundary(kind);
+      if (this.handler !== null) callback(this.handler);
+    });
+  }
+
+  private boundary(kind: BoundaryKind): void {
+    this.sockets?.owner.boundary(kind, this.remote.machine);
   }
 
   private post(cause: number, callback: () => void): void {

@@ -191,7 +191,8 @@ export const registerLoads: Readonly<Record<string, Readonly<Record<string, numb
 
 /** Formats a fault as a nemesis call. Returns null if no nemesis method injects it. */
 export function nemesisLine(fault: ScheduledFault): string | null {
-  const { atNs: _, ...action } = fault;
+  const { atNs: _, trigger, ...action } = fault;
+  if (trigger !== undefined) return null;
   const done = builtInFaults.find(action)?.line?.(action, literal) ?? null;
   return done === null ? null : `nemesis.${done};`;
 }

@@ -33,7 +33,8 @@ export {
   type InputsOf,
 } from '../../faults/fields.ts';
 export type { ScheduledFault, FaultAction } from '../../faults/schedule.ts';
-export { type GroupView, type Nemesis, usualDisk, type RandomFault } from '../../faults/nemesis.ts';
+export type { FaultTrigger } from '../../faults/trigger.ts';
+export { type BoundaryFilter, type GroupView, type Nemesis, usualDisk, type RandomFault } from '../../faults/nemesis.ts';
 export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../../faults/network.ts';
 export {
   type RequestResult,
@@ -134,6 +135,7 @@ export {
   type FileAttributes,
   type OpenOptions,
 } from '../../world/disk/filesystem.ts';
+export type { Boundary, BoundaryKind } from '../../world/boundaries.ts';
 export type { Dns } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
 export type { RandomStream } from '../../world/random.ts';

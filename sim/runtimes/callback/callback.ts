@@ -22,7 +22,7 @@ import {
 } from '../../run/process.ts';
 import type { AnyService, Service } from '../../run/service.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type Files, filesOn } from './files.ts';
+import { type Files, filesOf } from './files.ts';
 
 /**
  * The event handlers that a program returns when its machine boots. They last until the machine stops.
@@ -198,23 +198,28 @@ function callbackRuntime<Running extends Program>(
         number: group.indexOf(host.machine.number) + 1,
         members,
         random: host.random,
-        disk: filesOn(host.machine.disk, (then) => host.token(then)),
+        disk: filesOf(host),
         nowMs: () => host.nowNs() / nsPerMs,
         wallMs: () => Number(host.wallNs() / BigInt(nsPerMs)),
         after(ms, then) {
+          host.checkRunning();
           if (!Number.isFinite(ms) || ms < 0)
             throw new ProgramError(
               `after: expected a non-negative number of milliseconds, got ${String(ms)}`,
             );
           host.setTimer(ms * nsPerMs, then);
         },
-        send: (to, message) =>
-          host.send(typeof to === 'string' ? to : peer(host, to), message, describe?.(message)),
+        send(to, message) {
+          host.checkRunning();
+          host.send(typeof to === 'string' ? to : peer(host, to), message, describe?.(message));
+        },
         log: (text, fields) => {
+          host.checkRunning();
           const json = fields && JSON.stringify(fields);
           host.log(json === undefined ? text : `${text} ${json}`, { fields: json });
         },
         show(newStatus) {
+          host.checkRunning();
           status = { ...newStatus };
           host.setStatus(
             newStatus.leader === undefined

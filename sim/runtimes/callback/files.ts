@@ -1,8 +1,8 @@
 /** The whole-file API that callback programs have on their machine's disk. */
 import { fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
-import type { Disk, Token } from '../../../core/ports.ts';
 import { describeValue } from '../../base/input.ts';
 import { ProgramError } from '../../run/datagrams.ts';
+import type { ProcessHost } from '../../run/process.ts';
 
 type Callback = (error: string | null) => void;
 
@@ -41,14 +41,20 @@ function bytesOf(content: Uint8Array | string): Uint8Array {
   );
 }
 
-function checkName(method: string, path: unknown): void {
+function checkFileName(method: string, path: unknown): void {
   if (typeof path !== 'string' || path.includes('/') || ['', '.', '..'].includes(path))
     throw new ProgramError(
       `disk.${method}: expected a file name without "/", found ${describeValue(path)}. A callback program's disk has no directories.`,
     );
 }
 
-export function filesOn(disk: Disk, callback: (then: Callback) => Token): Files {
+/** Returns the files of a process's machine. */
+export function filesOf(host: ProcessHost): Files {
+  const { disk } = host.machine;
+  const checkName = (method: string, path: string): void => {
+    host.checkRunning();
+    checkFileName(method, path);
+  };
   const checkExists = (method: string, path: string): void => {
     checkName(method, path);
     if (disk.sizeBytes(path) < 0)
@@ -68,21 +74,28 @@ export function filesOn(disk: Disk, callback: (then: Callback) => Token): Files 
     write(path, content) {
       checkName('write', path);
       const bytes = bytesOf(content);
-      if (disk.sizeBytes(path) > bytes.length) disk.truncate(path, bytes.length);
+      if (disk.sizeBytes(path) > bytes.length) {
+        disk.truncate(path, bytes.length);
+        host.boundary('truncate', path);
+      }
       disk.write(path, 0, bytes);
+      host.boundary('write', path);
     },
     append(path, content) {
       checkName('append', path);
       disk.write(path, Math.max(0, disk.sizeBytes(path)), bytesOf(content));
+      host.boundary('write', path);
     },
     rename(from, to) {
       checkExists('rename', from);
       checkName('rename', to);
       disk.rename(from, to);
+      host.boundary('rename', to);
     },
     remove(path) {
       checkName('remove', path);
       disk.remove(path);
+      host.boundary('remove', path);
     },
     list: () => disk.list(''),
     sync(path, then) {
@@ -92,10 +105,13 @@ export function filesOn(disk: Disk, callback: (then: Callback) => Token): Files 
       let left = 2;
       const done: Callback = (error) => {
         failed ??= error;
-        return --left === 0 ? then(failed) : undefined;
+        if (--left > 0) return undefined;
+        host.boundary('synced', path);
+        return then(failed);
       };
-      disk.sync(path, callback(done));
-      disk.syncDirectory('', callback(done));
+      disk.sync(path, host.token(done));
+      disk.syncDirectory('', host.token(done));
+      host.boundary('sync', path);
     },
   };
 }

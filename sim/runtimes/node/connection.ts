@@ -1,6 +1,6 @@
 /**
- * A simulated TCP socket, as seen from the worker thread that runs Node programs. A process's writes are
- * buffered, and are normally sent together when it has finished handling the current event.
+ * A simulated TCP socket, as seen from the worker thread that runs Node programs. Each write is one system call,
+ * so the world sees it in program order with the process's other effects.
  */
 import { type TcpAddress, type TcpErrorCode, tcpWindowBytes } from '../../world/tcp.ts';
 import type { NodeProcess } from './process.ts';
@@ -25,7 +25,6 @@ export class Connection {
   private readonly process: NodeProcess;
   private readonly id: number;
   private readonly subscription: number;
-  private readonly unsent: Buffer[] = [];
   /**
    * A lower bound on the free space in the TCP send window. The exact value is fetched from the simulation's
    * thread only when this bound drops below 0.
@@ -56,12 +55,12 @@ export class Connection {
   /** Sends the bytes, and calls `then` as soon as the send window has room for more. */
   write(bytes: Buffer, then: () => void): void {
     const { process, id } = this;
-    if (this.unsent.push(bytes) === 1) process.onIdle.push(() => this.flush());
+    // Send a copy, because posting a small Buffer to another thread would clone the whole memory pool that it
+    // was allocated from.
+    process.system.send.write(id, new Uint8Array(bytes));
     this.windowBytes -= bytes.length;
-    if (this.windowBytes < 0 && !process.isOver) {
-      this.flush();
+    if (this.windowBytes < 0 && !process.isOver)
       this.windowBytes = process.system.call.windowBytes(id);
-    }
     if (this.windowBytes >= 0) then();
     else process.system.send.whenWritable(id, process.registerOnce(then));
   }
@@ -73,20 +72,11 @@ export class Connection {
 
   /** Ends the outgoing stream. */
   shutDown(): void {
-    this.flush();
     this.process.system.send.shutDown(this.id);
   }
 
   close(how: 'close' | 'reset' = 'close'): void {
-    this.flush();
     this.process.unregister(this.subscription);
     this.process.system.send.close(this.id, how);
-  }
-
-  private flush(): void {
-    // Send a copy, because posting a small Buffer to another thread would clone the whole memory pool that it
-    // was allocated from.
-    if (this.unsent.length > 0)
-      this.process.system.send.write(this.id, new Uint8Array(Buffer.concat(this.unsent.splice(0))));
   }
 }

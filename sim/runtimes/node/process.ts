@@ -142,7 +142,14 @@ export class NodeProcess {
       send: createProxy((call) => void (this.isOver || this.batch.push(call))),
       call: createProxy((call) => {
         if (this.isOver) throw new Exit();
-        return this.world.systemCall(this.takeBatch(), call);
+        try {
+          return this.world.systemCall(this.takeBatch(), call);
+        } catch (error) {
+          if ((error as Error).name !== 'ProcessEnded') throw error;
+          // A fault has landed at the boundary of this call or of a queued one.
+          this.isOver = true;
+          throw new Exit();
+        }
       }),
     } as Remote<Calls>;
   }

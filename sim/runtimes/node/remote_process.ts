@@ -72,7 +72,7 @@ export class RemoteProcess implements WorldCalls {
 
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown {
     this.apply(batch);
-    if (this.host.hasEnded) throw new Error('the process has ended');
+    this.host.checkRunning();
     return dispatch(this.calls, call);
   }
 

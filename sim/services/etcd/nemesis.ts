@@ -10,6 +10,7 @@ import type { ClusterRequest } from './faults/context.ts';
 import { type EtcdFaultMethods, etcdFaults } from './faults/index.ts';
 import type { FaultHooks } from '../../run/fault_injector.ts';
 import type { Cluster } from './cluster.ts';
+import { memberBoundaryKinds } from './world.ts';
 
 /**
  * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
@@ -57,6 +58,7 @@ export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
     diskPolicy: cluster.faultContext.copies,
     groupView: cluster,
     hasTypedMessages: true,
+    boundaryKinds: memberBoundaryKinds,
     verbs: (nemesis) => createVerbs(cluster, nemesis),
   };
 }

@@ -29,7 +29,7 @@ import { LivenessChecker } from './liveness.ts';
 import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
 import { reportProperties } from './report.ts';
 import type { MemberSettings, RunFacts, WorkloadClient } from './scenario.ts';
-import { TriggeredFaults } from './triggered_faults.ts';
+import { startTriggeredFaults } from './triggered_faults.ts';
 import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
 
 /** Options of `etcd`. A setting that is absent has etcd's default. */
@@ -237,10 +237,9 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
     startFaults(createNemesis) {
       if (!triggeredFaults) return;
       // This label seeds a random stream, so it must not change.
-      const triggered = new TriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
+      startTriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
         world.shared.startNemesis(script, delayNs),
       );
-      world.onTrigger = (trigger, member) => triggered.onTrigger(trigger, member);
     },
     beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
     heal: () => recovery.heal(),

@@ -15,7 +15,6 @@ import { snapDirectory } from '../../../core/server/boot.ts';
 import { failpointSites } from '../../../core/server/config.ts';
 import { usualDisk } from '../../faults/nemesis.ts';
 import { type CrashMode, defaultDiskLatency } from '../../world/disk/faults.ts';
-import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { EtcdVerbs } from './nemesis.ts';
@@ -148,50 +147,49 @@ const triggeredFaults: readonly TriggeredFault[] = [
 const failpointsPercent = 20;
 const failpointsMax = 3;
 
-/** The triggered faults of one run. */
-export class TriggeredFaults {
-  private readonly nemesis: EtcdNemesis;
-  private readonly random: RandomStream;
-  private readonly begin: (script: Script, delayNs: number) => void;
-  private waiting: { readonly fault: TriggeredFault; skip: number }[];
+/** Starts a script concurrently with the scenario's nemesis. */
+type StartScript = (script: Script, delayNs: number) => void;
 
-  /** `begin` starts a script concurrently with the scenario's nemesis. */
-  constructor(nemesis: EtcdNemesis, begin: (script: Script, delayNs: number) => void) {
-    this.nemesis = nemesis;
-    this.random = nemesis.random;
-    this.begin = begin;
-    const streams = new Map(
-      triggeredFaults.map((each) => [
-        each,
-        each.stream === undefined ? this.random : this.random.fork(each.stream),
-      ]),
-    );
-    this.waiting = [...streams]
-      .filter(
-        ([{ percent, membersMin = 1 }, random]) =>
-          nemesis.members.length >= membersMin && random.chance(percent, 100),
-      )
-      .map(([fault, random]) => ({ fault, skip: random.between(0, fault.skipMax) }));
-    if (this.random.chance(failpointsPercent, 100)) {
-      const anywhere = {
-        trigger: 'failpoint',
-        script: restartSoon,
-        percent: 100,
-        skipMax: 0,
-        withinMs: 0,
-      } as const;
-      for (let i = 0; i < failpointsMax; i++) this.waiting.push({ fault: anywhere, skip: 0 });
-      begin(armFailpoints(nemesis), 1);
-    }
+/** A fault that waits for its trigger. */
+interface ArmedFault {
+  readonly fault: TriggeredFault;
+  skip: number;
+}
+
+/** Draws the triggered faults of one run, and starts the script that waits for their triggers. */
+export function startTriggeredFaults(nemesis: EtcdNemesis, start: StartScript): void {
+  const armed = triggeredFaults
+    .map((fault) => ({
+      fault,
+      random: fault.stream === undefined ? nemesis.random : nemesis.random.fork(fault.stream),
+    }))
+    .filter(
+      ({ fault: { percent, membersMin = 1 }, random }) =>
+        nemesis.members.length >= membersMin && random.chance(percent, 100),
+    )
+    .map(({ fault, random }) => ({ fault, skip: random.between(0, fault.skipMax) }));
+  if (nemesis.random.chance(failpointsPercent, 100)) {
+    const fault = { trigger: 'failpoint', script: restartSoon, percent: 100, skipMax: 0, withinMs: 0 } as const;
+    for (let i = 0; i < failpointsMax; i++) armed.push({ fault, skip: 0 });
+    start(armFailpoints(nemesis), 1);
   }
+  start(awaitTriggers(nemesis, armed, start), 0);
+}
 
-  onTrigger(trigger: Trigger, member: number): void {
-    if (!this.waiting.some(({ fault }) => fault.trigger === trigger)) return;
-    const due = this.waiting.find((one) => one.fault.trigger === trigger && one.skip-- === 0);
-    if (due === undefined) return;
-    this.waiting = this.waiting.filter((one) => one !== due);
-    const { script, withinMs } = due.fault;
-    this.begin(script(this.nemesis, member), 1 + this.random.below(withinMs * nsPerMs + 1));
+function* awaitTriggers(nemesis: EtcdNemesis, armed: ArmedFault[], start: StartScript): Script {
+  const machines = [...nemesis.members, ...nemesis.spares];
+  while (armed.length > 0) {
+    let due = -1;
+    const boundary = yield* nemesis.untilBoundary({
+      machine: machines,
+      where({ kind }) {
+        due = armed.findIndex((one) => one.fault.trigger === kind && one.skip-- === 0);
+        return due >= 0;
+      },
+    });
+    if (boundary === null) return;
+    for (const { fault } of armed.splice(due, 1))
+      start(fault.script(nemesis, boundary.machine), 1 + nemesis.random.below(fault.withinMs * nsPerMs + 1));
   }
 }
 

@@ -34,37 +34,41 @@ export interface WorldOptions {
   readonly imported?: readonly ImportedDirectory[];
 }
 
-/** An event on a member that can start a triggered fault. */
-export type Trigger =
-  | 'vote'
+/** The kinds of boundary that a member reports. Its turns cannot be interrupted, so faults land after them. */
+export const memberBoundaryKinds = [
+  'vote',
   /** The member granted a vote in a term that it had already entered, so only its vote changed. */
-  | 'lateVote'
-  | 'lead'
+  'lateVote',
+  'lead',
   /** The member has started and has read its state from disk. */
-  | 'start'
+  'start',
   /** A sync of the member's log has begun. */
-  | 'sync'
+  'sync',
   /** A backend commit is about to begin. */
-  | 'commit'
+  'commit',
   /** The member has appended a membership change. */
-  | 'change'
-  | 'snapshotSaved'
-  | 'snapshotSent'
+  'change',
+  'snapshotSaved',
+  'snapshotSent',
   /** The member has received a snapshot that is not yet durable. */
-  | 'snapshotReceived'
-  | 'snapshotInstalled'
-  | 'alarm'
+  'snapshotReceived',
+  'snapshotInstalled',
+  'alarm',
   /** The member has responded to a lease grant. */
-  | 'lease'
+  'lease',
   /** The member has sent a fragment of a watch response. */
-  | 'fragment'
+  'fragment',
   /**
    * The member has handled a watch request and has a watcher that is behind the store, typically because the
    * watch starts at a past revision.
    */
-  | 'watchFromPast'
+  'watchFromPast',
   /** The member crashed at a failpoint. */
-  | 'failpoint';
+  'failpoint',
+] as const;
+
+/** An event on a member that can start a triggered fault. */
+export type Trigger = (typeof memberBoundaryKinds)[number];
 
 /**
  * The probability that a run uses wire mode, in which every Raft message is encoded to bytes and decoded
@@ -104,8 +108,6 @@ export class World {
   stableSinceNs = Infinity;
   /** When an alarm was last raised or cleared on any member. */
   alarmsChangedNs = 0;
-  /** Called when a member does something that can start a triggered fault. */
-  onTrigger: (trigger: Trigger, member: number) => void = () => undefined;
   /**
    * Called when a log entry holds a request that a member may have proposed without a client, such as an
    * automatic compaction. The cluster adds it to the history.
@@ -137,6 +139,11 @@ export class World {
     const { members, sparesTakeOver = false } = this.options;
     const machine = members + member;
     return sparesTakeOver && member <= members && machine <= this.machines ? machine : 0;
+  }
+
+  /** Reports that a member has done something that can start a triggered fault. */
+  onTrigger(kind: Trigger, member: number): void {
+    this.shared.boundaries.passAfterTurn({ machine: member, kind, target: '', text: '' });
   }
 }
 

@@ -7,7 +7,7 @@ import { membersMax } from '../../../core/limits.ts';
 import { checkInput, wholeNumber } from '../../base/input.ts';
 import type { ProcessHost } from '../../run/process.ts';
 import type { Service } from '../../run/service.ts';
-import { filesOn } from '../../runtimes/callback/files.ts';
+import { filesOf } from '../../runtimes/callback/files.ts';
 import { dispatch, type NamedCall } from '../../runtimes/node/protocol.ts';
 import { sessionOf } from '../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../runtimes/node/system_calls.ts';
@@ -48,7 +48,7 @@ export function redis(options: RedisOptions = {}): Service<undefined> {
     create({ world, members, spawn }) {
       const session = sessionOf(world);
       const start = (host: ProcessHost): object => {
-        const files = filesOn(host.machine.disk, (then) => host.token(then));
+        const files = filesOf(host);
         startBuiltIn(host, 'redis', (): RedisCalls => ({
           members: () => members,
           disk: (call) => dispatch(files, call),

@@ -12,6 +12,7 @@
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
+import type { BoundaryKind } from '../boundaries.ts';
 import { epochNs } from '../time.ts';
 
 /** The errno of a failed call. */
@@ -97,6 +98,7 @@ export interface FileSystemOwner {
     onSyncComplete(completion: SyncCompletion, cause: number): void;
   };
   wallNs(): bigint;
+  boundary(kind: BoundaryKind, path: string): void;
   post(callback: () => unknown, delayNs: number, cause: number): void;
 }
 
@@ -234,6 +236,7 @@ export class FileSystem {
     this.prepareUnlink(path, syscall, isDirectory);
     this.disk.remove(path.slice(1));
     this.notify('rename', path);
+    this.owner.boundary('remove', path);
   }
 
   /** Moves a file or directory. Throws FileError if `from` does not exist. */
@@ -249,6 +252,7 @@ export class FileSystem {
     for (const file of this.openFiles.values())
       if (isWithin(file.path, from)) file.path = to + file.path.slice(from.length);
     for (const path of [from, to]) this.notify('rename', path);
+    this.owner.boundary('rename', to);
   }
 
   // --- Opening, reading and writing files
@@ -292,6 +296,7 @@ export class FileSystem {
     if (bytes.length > 0) this.writeToDisk(file.path, at, bytes);
     if (position < 0) file.position = at + bytes.length;
     this.notify('change', file.path);
+    this.owner.boundary('write', file.path);
   }
 
   /** Reads a file, or a part of it, without opening it. */
@@ -312,13 +317,19 @@ export class FileSystem {
     this.copyUp(path);
     this.disk.truncate(path.slice(1), size);
     this.notify('change', path);
+    this.owner.boundary('truncate', path);
   }
 
   // --- Syncing to disk
 
   /** Syncs a file or directory and all of its parents, then calls back with null or the error. */
   sync(path: string, then: (error: DiskErrorCode | null) => void): void {
-    this.startSync(path, (error, cause) => this.owner.post(() => then(error), 0, cause));
+    this.startSync(path, (error, cause) => 
+      this.owner.post(() => {
+        this.owner.boundary('synced', path);
+        then(error);
+      }, 0, cause));
+    this.owner.boundary('sync', path);
   }
 
   /**
@@ -332,6 +343,7 @@ export class FileSystem {
     this.startSync(path, (error) => (failure = error));
     for (const completion of this.disk.completeAll()) machine.onSyncComplete(completion, machine.cause);
     if (failure !== null) throw new FileError(failure, 'fsync');
+    this.owner.boundary('synced', path);
   }
 
   private startSync(path: string, then: (error: DiskErrorCode | null, cause: number) => void): void {
@@ -397,6 +409,7 @@ export class FileSystem {
     this.inodes.attributes.delete(path);
     this.attributesOf(path).mtimeMs = toMs(this.owner.wallNs());
     this.notify('rename', path);
+    this.owner.boundary('create', path);
   }
 
   private writeToDisk(path: string, position: number, bytes: Uint8Array): void {
