@@ -101,8 +101,12 @@ export function defineFault<const Kind extends string, Of extends Fields, Contex
     'defineFault()',
   );
   const actionOf = (values: object): AnyAction => ({ kind, ...values });
-  const valuesOf = ({ kind: _kind, atNs: _atNs, trigger: _trigger, ...values }: AnyAction & { readonly atNs?: number; readonly trigger?: unknown }) =>
-    values as ValuesOf<Of>;
+  const valuesOf = ({
+    kind: _kind,
+    atNs: _atNs,
+    trigger: _trigger,
+    ...values
+  }: AnyAction & { readonly atNs?: number; readonly trigger?: unknown }) => values as ValuesOf<Of>;
   return {
     kind,
     fields,

@@ -146,7 +146,11 @@ export class FaultRegistry {
   /** Validates a fault schedule and returns it stably sorted by time. Throws UsageError. */
   parseSchedule(entries: readonly unknown[], lanes: readonly Lane[]): readonly ScheduledFault[] {
     for (const [index, entry] of entries.entries()) {
-      const { atNs: _, trigger, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
+      const {
+        atNs: _,
+        trigger,
+        ...action
+      } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
       const subject = `fault ${index + 1} (${action.kind})`;
       this.checkAction(action, lanes, subject);
       if (trigger !== undefined && trigger.machine >= lanes.length)
@@ -198,7 +202,10 @@ export class FaultRegistry {
       this.find(action)?.describe(action, namesOf(lanes)) ??
       verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind);
     if (trigger === undefined) return fault;
-    return msg('fault/triggered', '{fault}, {trigger}', { fault, trigger: describeTrigger(trigger, namesOf(lanes)) });
+    return msg('fault/triggered', '{fault}, {trigger}', {
+      fault,
+      trigger: describeTrigger(trigger, namesOf(lanes)),
+    });
   }
 
   /** Describes a scheduled fault: `at 2.541 s  crash n2, unsynced writes are lost`. */

@@ -216,9 +216,16 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };
     if (isRecorded) this.record.push({ atNs: this.nowNs, ...placed } as ScheduledFault);
     if (owner !== undefined)
-      this.descriptions.set(JSON.stringify(action), rules.describe(action, (each) => world.nameOf(each)).message);
+      this.descriptions.set(
+        JSON.stringify(action),
+        rules.describe(action, (each) => world.nameOf(each)).message,
+      );
     const apply = (): void =>
-      rules.apply(context, action, rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)));
+      rules.apply(
+        context,
+        action,
+        rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)),
+      );
     if (boundary === null || rules.waitsForTurn !== true) apply();
     else world.boundaries.afterTurn(() => rules.permits?.(context, action) === false || apply());
     return true;

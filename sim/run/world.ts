@@ -25,7 +25,14 @@ import { Boundaries, type Boundary, type PassedBoundary } from '../world/boundar
 import type { Dns } from '../world/dns.ts';
 import { type LinkParameters, VirtualNetwork } from '../world/network.ts';
 import { RandomStream } from '../world/random.ts';
-import { type BoundaryWait, isBoundaryWait, type Script, ScriptRunner, type ScriptWait, wakeDelayNs } from '../world/script.ts';
+import {
+  type BoundaryWait,
+  isBoundaryWait,
+  type Script,
+  ScriptRunner,
+  type ScriptWait,
+  wakeDelayNs,
+} from '../world/script.ts';
 import { Scheduler } from '../world/time.ts';
 import { type ClientNote, Logs } from './logs.ts';
 

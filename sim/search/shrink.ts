@@ -196,7 +196,8 @@ function shrinkKeepingTime(
     {
       name: 'repairs',
       // Remove a repair only if the run behaves the same without it.
-      run: () => removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
+      run: () =>
+        removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
     },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
   ];
@@ -266,7 +267,11 @@ interface RemovalOptions {
 }
 
 /** Removes as many of the selected entries of the fault schedule as possible. */
-function removeEntries(search: Search, selects: EntryFilter, { allows, mayExtend = false }: RemovalOptions = {}): void {
+function removeEntries(
+  search: Search,
+  selects: EntryFilter,
+  { allows, mayExtend = false }: RemovalOptions = {},
+): void {
   removeChunks(search.current.faultSchedule.filter(selects), (rests) => {
     const { current } = search;
     const candidates = mapped(rests, (rest) => {

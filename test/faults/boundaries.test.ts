@@ -55,7 +55,11 @@ const requestOf = (scenario: Scenario) => ({
 });
 
 /** Runs the fault phase, and checks that a replay has the same digest. */
-function play(machines: NonNullable<Scenario['machines']>, nemesis: (nemesis: Nemesis) => Script, path = 'state') {
+function play(
+  machines: NonNullable<Scenario['machines']>,
+  nemesis: (nemesis: Nemesis) => Script,
+  path = 'state',
+) {
   const request = requestOf({ machines, nemesis });
   const run = openRun(request);
   run.runUntil(Infinity);
@@ -118,7 +122,9 @@ describe.each(systems)('%s', (_, machines, path) => {
       path,
     );
     expect(logs.filter((line) => line === 'done')).toHaveLength(1);
-    expect([...eventsOfKind(trace, 'pause')][0]).toBeGreaterThan([...eventsOfKind(trace, 'log')][0] ?? Infinity);
+    expect([...eventsOfKind(trace, 'pause')][0]).toBeGreaterThan(
+      [...eventsOfKind(trace, 'log')][0] ?? Infinity,
+    );
   });
 });
 

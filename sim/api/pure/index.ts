@@ -34,7 +34,13 @@ export {
 } from '../../faults/fields.ts';
 export type { ScheduledFault, FaultAction } from '../../faults/schedule.ts';
 export type { FaultTrigger } from '../../faults/trigger.ts';
-export { type BoundaryFilter, type GroupView, type Nemesis, usualDisk, type RandomFault } from '../../faults/nemesis.ts';
+export {
+  type BoundaryFilter,
+  type GroupView,
+  type Nemesis,
+  usualDisk,
+  type RandomFault,
+} from '../../faults/nemesis.ts';
 export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../../faults/network.ts';
 export {
   type RequestResult,

@@ -59,8 +59,7 @@ export class Connection {
     // was allocated from.
     process.system.send.write(id, new Uint8Array(bytes));
     this.windowBytes -= bytes.length;
-    if (this.windowBytes < 0 && !process.isOver)
-      this.windowBytes = process.system.call.windowBytes(id);
+    if (this.windowBytes < 0 && !process.isOver) this.windowBytes = process.system.call.windowBytes(id);
     if (this.windowBytes >= 0) then();
     else process.system.send.whenWritable(id, process.registerOnce(then));
   }

@@ -169,7 +169,13 @@ export function startTriggeredFaults(nemesis: EtcdNemesis, start: StartScript): 
     )
     .map(({ fault, random }) => ({ fault, skip: random.between(0, fault.skipMax) }));
   if (nemesis.random.chance(failpointsPercent, 100)) {
-    const fault = { trigger: 'failpoint', script: restartSoon, percent: 100, skipMax: 0, withinMs: 0 } as const;
+    const fault = {
+      trigger: 'failpoint',
+      script: restartSoon,
+      percent: 100,
+      skipMax: 0,
+      withinMs: 0,
+    } as const;
     for (let i = 0; i < failpointsMax; i++) armed.push({ fault, skip: 0 });
     start(armFailpoints(nemesis), 1);
   }

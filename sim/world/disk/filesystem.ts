@@ -324,11 +324,16 @@ export class FileSystem {
 
   /** Syncs a file or directory and all of its parents, then calls back with null or the error. */
   sync(path: string, then: (error: DiskErrorCode | null) => void): void {
-    this.startSync(path, (error, cause) => 
-      this.owner.post(() => {
-        this.owner.boundary('synced', path);
-        then(error);
-      }, 0, cause));
+    this.startSync(path, (error, cause) =>
+      this.owner.post(
+        () => {
+          this.owner.boundary('synced', path);
+          then(error);
+        },
+        0,
+        cause,
+      ),
+    );
     this.owner.boundary('sync', path);
   }
 
