@@ -30,7 +30,8 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const source = process.env['DETCD_NODE_SOURCE'];
 if (source === undefined) {
-  const problem = 'DETCD_NODE_SOURCE is not set. Run .ci/fetch-node-source DIRECTORY, and set it to DIRECTORY.';
+  const problem =
+    'DETCD_NODE_SOURCE is not set. Run .ci/fetch-node-source DIRECTORY, and set it to DIRECTORY.';
   if (process.env['DETCD_REQUIRE_ORACLES'] === '1') command.error(problem);
   print(`skipped: ${problem}`);
   process.exit(0);
