@@ -61,6 +61,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./commands/explore.ts')).defineExplore,
   },
   {
+    name: 'crash-points',
+    summary: 'try each fault at each I/O boundary of a short scenario',
+    load: async () => (await import('./commands/crash_points.ts')).defineCrashPoints,
+  },
+  {
     name: 'swarm',
     summary: 'run many seeds on all cores and group the failures',
     load: async () => (await import('./commands/swarm.ts')).defineSwarm,

@@ -1,0 +1,95 @@
+/** `detcd crash-points`: tries each fault at each I/O boundary of one run, and groups the failures. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { replayCommand } from '../../sim/api/command_lines.ts';
+import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../../sim/api/crash_point_report.ts';
+import { exitCodes } from '../../sim/api/errors.ts';
+import { Budget, locatedMessage, plural, styleFor } from '../../sim/api/format.ts';
+import { formatVerdict } from '../../sim/api/verdict.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import {
+  type CrashPointFault,
+  crashPointFaults,
+  CrashPointSearch,
+} from '../../sim/search/crash_points.ts';
+import { type CliCommand, print, printJson } from '../shared/command.ts';
+import {
+  integer,
+  type OutputFlags,
+  outputOptions,
+  parseDurationMs,
+  type RunFlags,
+  runOptions,
+  saveRun,
+} from '../shared/flags.ts';
+import { scenarioRequest } from '../shared/run_selection.ts';
+
+interface CrashPointFlags extends RunFlags, OutputFlags {
+  readonly faults?: readonly CrashPointFault[];
+  readonly machines?: readonly string[];
+  readonly down: number;
+  readonly maxPoints: number;
+}
+
+const linesShownMax = 10;
+
+/** Defines `detcd crash-points`. */
+export function defineCrashPoints(command: CliCommand): void {
+  command
+    .explain(
+      "Runs a scenario without faults and lists the I/O boundaries that its programs pass, such as each write, fsync, send and log line. It then repeats the run once for each boundary and each fault, with that fault alone, and checks every property. The scenario's nemesis is not used (docs/how-to/crash-points.md).",
+    )
+    .argument('<SCENARIO>')
+    .addOptions(runOptions())
+    .option('--faults <NAMES>', `some of ${crashPointFaults.join(',')} (default: kill,crash,tear)`, parseFaults)
+    .option('--machines <NAMES>', 'comma-separated machines or groups (default: all programs)', (text) => text.split(','))
+    .option('--down <T>', 'virtual time until each fault is healed, in ms or with a unit', parseDurationMs, 100)
+    .option('--max-points <N>', 'refuse a scenario with more crash points', integer(1), 1000)
+    .addOptions(outputOptions('SCENARIO-SEED-crash-point-N'))
+    .json()
+    .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
+    .runs(runCrashPoints);
+}
+
+function parseFaults(text: string): CrashPointFault[] {
+  return text.split(',').map((name) => {
+    const fault = crashPointFaults.find((each) => each === name);
+    if (fault !== undefined) return fault;
+    throw new UsageError(`there is no fault "${name}": use ${crashPointFaults.join(', ')}.`);
+  });
+}
+
+function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
+  const { faults, machines, down: downMs, maxPoints: pointsMax, out } = flags;
+  const request = scenarioRequest(scenario, flags);
+  const options = { downMs, pointsMax, ...(faults && { faults }), ...(machines && { machines }) };
+  const progress = new Budget(Infinity, 'crash-points', flags.json !== true);
+  const search = new CrashPointSearch(request, options);
+  while (search.advance()) progress.show(`${search.pointsTried} of ${plural(search.points, 'crash point')}`);
+  progress.clear();
+  const failures = search.failures.map((group, i) => {
+    const [violation = null] = group.file.info.verdict.violations;
+    const name = [request.scenario.name, request.seed, 'crash-point', String(i + 1)];
+    const files = saveRun(group.file, typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags, name, scenario);
+    return { group, violation, files };
+  });
+  const verdict = verdictOfSearch(search);
+  const { points, runs, inconclusive } = search;
+  if (flags.json === true) {
+    const groups = failures.map(({ group, ...rest }) => ({ ...rest, faults: group.faults }));
+    printJson({ verdict, machines: search.machines, faults: search.faults, points, runs, failures: groups, inconclusive });
+    return exitCodes[verdict];
+  }
+  for (const { group, violation, files } of failures) {
+    print(violation === null ? 'a check was inconclusive' : `${violation.id}: ${locatedMessage(violation)}`);
+    const lines = describeFailingPoints(group);
+    const omitted = lines.splice(linesShownMax).length;
+    if (omitted > 0) lines.push(`and ${plural(omitted, 'more line')}: --json lists every fault`);
+    if (files?.report) lines.push(`report: ${pathToFileURL(files.report).href}`);
+    if (files !== null) lines.push(`replay: ${replayCommand(files.trace, group.file.info, { scenario })}`);
+    print(`${lines.map((line) => `  ${line}`).join('\n')}\n`);
+  }
+  for (const { id, message } of inconclusive) print(`${id}: ${message}`);
+  print(formatVerdict(verdict, summarizeSearch(search), styleFor(process.stdout)));
+  return exitCodes[verdict];
+}
