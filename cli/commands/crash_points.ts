@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { replayCommand } from '../../sim/api/command_lines.ts';
-import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../../sim/api/crash_point_report.ts';
+import { describeFailingPoints, headlineOf, linesShownMax, summarizeSearch, verdictOfSearch } from '../../sim/api/crash_point_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
-import { Budget, locatedMessage, plural, styleFor } from '../../sim/api/format.ts';
+import { Budget, plural, styleFor } from '../../sim/api/format.ts';
 import { formatVerdict } from '../../sim/api/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import {
@@ -17,7 +17,6 @@ import {
   integer,
   type OutputFlags,
   outputOptions,
-  parseDurationMs,
   type RunFlags,
   runOptions,
   saveRun,
@@ -27,11 +26,9 @@ import { scenarioRequest } from '../shared/run_selection.ts';
 interface CrashPointFlags extends RunFlags, OutputFlags {
   readonly faults?: readonly CrashPointFault[];
   readonly machines?: readonly string[];
-  readonly down: number;
+  readonly downMs: number;
   readonly maxPoints: number;
 }
-
-const linesShownMax = 10;
 
 /** Defines `detcd crash-points`. */
 export function defineCrashPoints(command: CliCommand): void {
@@ -43,7 +40,7 @@ export function defineCrashPoints(command: CliCommand): void {
     .addOptions(runOptions())
     .option('--faults <NAMES>', `some of ${crashPointFaults.join(',')} (default: kill,crash,tear)`, parseFaults)
     .option('--machines <NAMES>', 'comma-separated machines or groups (default: all programs)', (text) => text.split(','))
-    .option('--down <T>', 'virtual time until each fault is healed, in ms or with a unit', parseDurationMs, 100)
+    .option('--down-ms <N>', 'virtual milliseconds until each fault is healed', integer(1, 3_600_000), 100)
     .option('--max-points <N>', 'refuse a scenario with more crash points', integer(1), 1000)
     .addOptions(outputOptions('SCENARIO-SEED-crash-point-N'))
     .json()
@@ -60,7 +57,7 @@ function parseFaults(text: string): CrashPointFault[] {
 }
 
 function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
-  const { faults, machines, down: downMs, maxPoints: pointsMax, out } = flags;
+  const { faults, machines, downMs, maxPoints: pointsMax, out } = flags;
   const request = scenarioRequest(scenario, flags);
   const options = { downMs, pointsMax, ...(faults && { faults }), ...(machines && { machines }) };
   const progress = new Budget(Infinity, 'crash-points', flags.json !== true);
@@ -80,11 +77,9 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
     printJson({ verdict, machines: search.machines, faults: search.faults, points, runs, failures: groups, inconclusive });
     return exitCodes[verdict];
   }
-  for (const { group, violation, files } of failures) {
-    print(violation === null ? 'a check was inconclusive' : `${violation.id}: ${locatedMessage(violation)}`);
-    const lines = describeFailingPoints(group);
-    const omitted = lines.splice(linesShownMax).length;
-    if (omitted > 0) lines.push(`and ${plural(omitted, 'more line')}: --json lists every fault`);
+  for (const { group, files } of failures) {
+    print(headlineOf(group));
+    const lines = describeFailingPoints(group, linesShownMax);
     if (files?.report) lines.push(`report: ${pathToFileURL(files.report).href}`);
     if (files !== null) lines.push(`replay: ${replayCommand(files.trace, group.file.info, { scenario })}`);
     print(`${lines.map((line) => `  ${line}`).join('\n')}\n`);

@@ -11,6 +11,7 @@ import type { ScheduledFault } from '../faults/schedule.ts';
 import { asRecorded, withEarnedVerdict } from '../run/earned_pass.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
+import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
 import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
@@ -20,6 +21,7 @@ import type { RunSummary } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { explainModuleState } from './confirm.ts';
+import { describeFailingPoints, summarizeSearch, verdictOfSearch } from './crash_point_report.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
 import {
@@ -36,6 +38,7 @@ export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
 export { redis, type RedisOptions } from '../services/redis/service.ts';
+export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './pure/index.ts';
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
 export type { RunOverrides, WrittenFiles };
@@ -177,6 +180,66 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const { file, after, exhausted, violation } = shrinkRequest(request, { attempts });
   return resultOf(file, request, { steps: describeShrunkRun(file, after, violation), exhausted });
+}
+
+/** The crash points that failed for the same reason. */
+export interface CrashPointFailure {
+  /** The first of the runs. It can be saved, replayed and shrunk like a result of `run`. */
+  readonly run: Run;
+  /** The fault of each run, with its boundary in `trigger`. Empty if the run without faults failed. */
+  readonly faults: readonly ScheduledFault[];
+  /** Describes the faults. Those of one kind at one place in the program share a line. */
+  readonly lines: readonly string[];
+}
+
+/** The result of `tryCrashPoints`. */
+export interface CrashPointResult {
+  /** Whether every run passed. It is also false, without failures, if the search is inconclusive. */
+  readonly passed: boolean;
+  /** The number of I/O boundaries that the selected machines pass in the fault phase without faults. */
+  readonly points: number;
+  /** The number of runs with a fault. */
+  readonly runs: number;
+  /** One line, such as `all 42 crash points of app tried with kill, crash, tear: 103 runs`. */
+  readonly summary: string;
+  /** The runs that did not pass, grouped by their first violation. */
+  readonly failures: readonly CrashPointFailure[];
+  /** Why runs without any failure have not earned a pass, such as a check that read only empty data. */
+  readonly inconclusive: readonly string[];
+}
+
+/**
+ * Runs a scenario without faults, and then once for each of its I/O boundaries and each kind of fault, with
+ * that fault alone. It does not use the scenario's nemesis. Throws UsageError if the scenario or an option is
+ * invalid, if there are more than `pointsMax` boundaries, or if the run is not deterministic.
+ *
+ * @example
+ * import { node, tryCrashPoints } from 'detcd';
+ *
+ * const result = tryCrashPoints({ machines: { app: node('./app.ts') }, durationMs: 1000 });
+ * console.log(result.summary);
+ */
+export function tryCrashPoints<Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+  scenario: ScenarioInput<Of, Primary, Input>,
+  options: RunOptions & CrashPointOptions = {},
+): CrashPointResult {
+  checkInput(runOptionsSchema.extend(crashPointOptionsSchema.shape), options, 'tryCrashPoints() options');
+  const overrides = Object.fromEntries(Object.entries(options).filter(([key]) => key in overridesSchema.shape));
+  const resolved = resolveRunnable(scenario, callerOf(tryCrashPoints).file);
+  const search = new CrashPointSearch({ ...resolved, ...overrides, seed: String(options.seed ?? 1) }, options);
+  while (search.advance());
+  return {
+    passed: verdictOfSearch(search) === 'passed',
+    points: search.points,
+    runs: search.runs,
+    summary: summarizeSearch(search),
+    failures: search.failures.map((group) => ({
+      run: resultOf(group.file, resolved, {}),
+      faults: group.faults,
+      lines: describeFailingPoints(group),
+    })),
+    inconclusive: search.inconclusive.map(({ message }) => message),
+  };
 }
 
 const { test: jestTest, expect: jestExpect } = globalThis as {

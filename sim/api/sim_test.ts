@@ -13,6 +13,7 @@ import { inconclusiveReasons } from '../run/earned_pass.ts';
 import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
+import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
 import { shrink, ShrinkError } from '../search/shrink.ts';
 import { describeControlRun, describeShrunkRun } from '../search/shrunk_steps.ts';
 import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
@@ -22,6 +23,7 @@ import type { Violation } from '../trace/violation.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { findDivergence } from './confirm.ts';
+import { describeFailures, summarizeSearch } from './crash_point_report.ts';
 import { plural } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
 import type { DefaultMachines } from './pure/index.ts';
@@ -56,10 +58,15 @@ export interface SimTestOptions extends RunOverrides {
    * is a modified copy. Jest cannot load the file again, so there it only adds the command.
    */
   readonly file?: string;
-  /** The wall-time limit for the whole test (default: 10 s per seed, plus 100 s). */
+  /** The wall-time limit for the whole test (default: 10 s per seed plus 100 s, or 30 min with `crashPoints`). */
   readonly timeoutMs?: number;
   /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
   readonly shrinkAttempts?: number;
+  /**
+   * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and then
+   * once for each of its I/O boundaries and each kind of fault. Failing seeds are not saved.
+   */
+  readonly crashPoints?: boolean | CrashPointOptions;
   /**
    * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or
    * one that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
@@ -74,6 +81,7 @@ const optionsSchema = overridesSchema.extend({
   file: z.string().optional(),
   timeoutMs: z.number().min(0).or(z.literal(Infinity)).optional(),
   shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
+  crashPoints: z.union([z.boolean(), crashPointOptionsSchema]).optional(),
   finds: z
     .union([z.string(), plainFunction], "a property id such as 'scenario/check', or a predicate")
     .optional(),
@@ -90,6 +98,7 @@ export class SimTestError extends Error {
 }
 
 const msPerSeed = 10_000;
+const crashPointsMs = 1_800_000;
 
 /** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
 const goalSeedsMin = 10;
@@ -156,7 +165,7 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
       given === undefined
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
-    const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
+    const timeoutMs = options.timeoutMs ?? (options.crashPoints ? crashPointsMs : msPerSeed * (options.seeds + 10));
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
     const occurrence = count(declarationCounts, JSON.stringify([file, name]));
@@ -229,13 +238,18 @@ export async function runSimTest(
   }
   const results: SwarmResult[] = [];
   const runSeed = seedRunner();
+  const searches: CrashPointSearch[] = [];
   for (const seed of seeds) {
-    const request = withStoredFaults(requestFor(scenario, seed, options), corpusFile, fullName, corpus);
+    const seeded = requestFor(scenario, seed, options);
+    const search = await searchCrashPoints(seeded, options); // oxlint-disable-line no-await-in-loop
+    if (search !== null) searches.push(search);
+    const request =
+      search === null ? withStoredFaults(seeded, corpusFile, fullName, corpus) : runToReport(search, seeded, options);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options))
         return `Seed ${seed} found the known bug.`;
-      saveRegression(corpusFile, fullName, seed, file?.info);
+      if (search === null) saveRegression(corpusFile, fullName, seed, file?.info);
       const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
       // Test runners treat the name filter as a regular expression.
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
@@ -243,7 +257,8 @@ export async function runSimTest(
       const [headline, ...details] =
         problem === null ? explainFailure(request, file, options, directory) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-      if (request.faultSchedule !== undefined)
+      if (search !== null) lines.push(...describeFailures(search), '');
+      else if (request.faultSchedule !== undefined)
         lines.push(
           `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
         );
@@ -261,7 +276,7 @@ export async function runSimTest(
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
   }
   const isWhole = process.env['DETCD_SEED'] === undefined && options.seeds > 0;
-  const reasons = inconclusiveReasons(activitiesOf(results), isWhole ? 'test' : 'sample');
+  const reasons = inconclusiveReasons(searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(results), isWhole ? 'test' : 'sample');
   if (reasons.length > 0) {
     const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
     const summary = reasons.map(({ message }) => message).join('\n');
@@ -270,6 +285,10 @@ export async function runSimTest(
       [`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'),
     );
   }
+  if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
+    const summary = summarizeSearch(searches[0]);
+    throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
+  }
   if (options.finds !== undefined)
     throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
   const checksGoals =
@@ -277,9 +296,27 @@ export async function runSimTest(
   if (checksGoals && missed.size > 0) {
     throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
-  const summary = `${plural(seeds.length, 'seed')}, ${summarizePass(results)}`;
+  const summary = `${plural(seeds.length, 'seed')}, ${searches.length > 0 ? summarizeSearch(...searches) : summarizePass(results)}`;
   printOut(`PASSED  ${name}: ${summary}\n`);
   return summary;
+}
+
+/** Tries all crash points of a seed. Returns null unless the test has the `crashPoints` option. */
+async function searchCrashPoints(
+  request: RunRequest,
+  { crashPoints = false }: SimTestOptions,
+): Promise<CrashPointSearch | null> {
+  if (crashPoints === false) return null;
+  const search = new CrashPointSearch(request, crashPoints === true ? {} : crashPoints);
+  // oxlint-disable-next-line no-await-in-loop
+  while (search.advance()) await new Promise((resolve) => setImmediate(resolve));
+  return search;
+}
+
+/** Returns the request of a search's most relevant failure, or else of its run without faults. */
+function runToReport({ failures }: CrashPointSearch, request: RunRequest, options: SimTestOptions): RunRequest {
+  const failure = failures.find(({ file }) => isSought(file.info.verdict, options)) ?? failures[0];
+  return failure?.request ?? { ...request, faultSchedule: [] };
 }
 
 function seedsFor({ seeds, from = 1 }: SimTestOptions, known: readonly string[]): readonly string[] {

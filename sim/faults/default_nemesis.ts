@@ -1,8 +1,6 @@
 /**
- * The nemesis of a scenario that has no script. Each seed enables a random subset of the faults (swarm
- * testing), and then repeats one round:
- *
- *     wait -> start one or two faults -> wait -> heal them
+ * The nemesis of a scenario that has no script. This module lists its faults. episodes.ts decides when they
+ * start and end, and aim.ts picks the I/O boundaries at which they land.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
@@ -11,6 +9,8 @@ import { nsPerMs } from '../../core/limits.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
+import { atDurability, atEffects, atFiles, atMessages } from './aim.ts';
+import { type DisruptionRules, Episodes, isApplication } from './episodes.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 
 const faultFamilies = [
@@ -70,16 +70,10 @@ export const nemesisOptionsSchema = z
   })
   .partial();
 
-/** A fault that the default nemesis can start and later heal. */
-interface Disruption {
+interface Disruption extends DisruptionRules {
   readonly family: FaultFamily;
-  /** Whether the fault can target this machine (default true). */
+  /** Whether the fault can target this machine now (default true). */
   readonly appliesTo?: (nemesis: Nemesis, machine: number, options: NemesisOptions) => boolean;
-  /**
-   * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
-   * `targets`.
-   */
-  readonly start: (nemesis: Nemesis, victim: number, targets: readonly number[]) => () => unknown;
 }
 
 /**
@@ -97,65 +91,60 @@ interface Disruption {
  * });
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
-  const {
-    faults = faultFamilies,
-    machines,
-    exempt = [],
-  } = checkInput(nemesisOptionsSchema, options, 'nemesis');
+  checkInput(nemesisOptionsSchema, options, 'nemesis');
   return function* (nemesis) {
-    const { random } = nemesis;
-    const exempted = resolveNames(nemesis, 'exempt', exempt);
-    const all = resolveNames(nemesis, 'machines', machines).filter((each) => !exempted.includes(each));
-    const generic = machines === undefined ? all.filter((each) => !nemesis.isExempt(each)) : all;
-    const possible = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)]
-      .filter(({ family }) => faults.includes(family))
-      .map(({ family, start, appliesTo }) => ({
-        start,
-        targets: (family === 'service' ? all : generic).filter(
-          (each) => appliesTo?.(nemesis, each, options) ?? true,
-        ),
-      }))
-      .filter(({ targets }) => targets.length > 0);
-    if (possible.length === 0 && options.faults?.includes('service') === true)
+    const { faults = faultFamilies } = options;
+    const { all, generic } = targetsOf(nemesis, options);
+    const allowed = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)].filter(({ family }) =>
+      faults.includes(family),
+    );
+    const targetsFor = ({ family, appliesTo }: Disruption): number[] =>
+      (family === 'service' ? all : generic).filter((each) => appliesTo?.(nemesis, each, options) ?? true);
+    if (options.faults?.includes('service') === true && allowed.every((each) => targetsFor(each).length === 0))
       throw new UsageError(
         "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
       );
-    if (possible.length === 0) return;
-    const enabled = random.shuffle(possible).slice(0, random.between(1, possible.length));
-    yield* nemesis.sleep(500);
-    for (;;) {
-      yield* nemesis.sleepBetween(50, 1000);
-      const heals = new Map<number, () => unknown>();
-      for (let i = 0; i < 2; i++) {
-        const { start, targets } = random.pick(enabled);
-        const victim = drawVictim(nemesis, targets);
-        if (!heals.has(victim)) heals.set(victim, start(nemesis, victim, targets));
-      }
-      yield* nemesis.sleepBetween(100, random.pick([1000, 4000, 8000]));
-      for (const heal of heals.values()) heal();
-    }
+    if (allowed.length > 0) yield* new Episodes(nemesis, allowed, targetsFor).run();
   };
 }
 
 /**
- * Whether the machine runs an ordinary program, as opposed to a replica with leader and follower roles. Such
- * a program is usually the code under test.
+ * Returns the machines that the options select: `all` for the services' own faults, and `generic` for the
+ * others. Throws UsageError for an unknown name.
  */
-function isApplication(nemesis: Nemesis, machine: number): boolean {
-  return nemesis.lane(machine).kind === 'machine';
+export function targetsOf(
+  nemesis: Nemesis,
+  { machines, exempt = [] }: NemesisOptions,
+): { all: number[]; generic: number[] } {
+  const exempted = resolveNames(nemesis, 'exempt', exempt);
+  const all = resolveNames(nemesis, 'machines', machines).filter((each) => !exempted.includes(each));
+  return { all, generic: machines === undefined ? all.filter((each) => !nemesis.isExempt(each)) : all };
 }
 
 /**
- * Picks the machine to target at random. It favours machines that run ordinary programs, and after those,
- * leaders.
+ * In some seeds, interrupts a program while it creates its files. That happens only once, and before the
+ * default nemesis starts, so this script starts with the run.
  */
-function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
+export function* firstBootNemesis(nemesis: Nemesis, options: NemesisOptions): Script {
   const { random } = nemesis;
-  const applications = targets.filter((each) => isApplication(nemesis, each));
-  if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
-  const leaders = targets.filter((each) => nemesis.believesItLeads(each));
-  return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
+  const kinds = (['crash', 'kill'] as const).filter((each) => options.faults?.includes(each) ?? true);
+  if (kinds.length === 0 || !random.chance(1, 5)) return;
+  let skip = random.below(random.pick([2, 4, 8]));
+  const boundary = yield* nemesis.untilBoundary(
+    {
+      machine: targetsOf(nemesis, options).generic,
+      kind: ['create', 'truncate', 'write', 'rename', 'remove'],
+      where: () => skip-- === 0,
+    },
+    firstBootMs,
+  );
+  if (boundary === null) return;
+  const restart = takeDown(nemesis, [boundary.machine], random.pick(kinds));
+  yield* nemesis.sleepBetween(1, 100);
+  restart();
 }
+
+const firstBootMs = 3000;
 
 /** Resolves a field of `NemesisOptions`. Throws a UsageError that names the field. */
 function resolveNames(
@@ -221,29 +210,34 @@ const badLinks: readonly Partial<LinkParameters>[] = [
 ];
 
 const disruptions: readonly Disruption[] = [
-  { family: 'crash', start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
+  { family: 'crash', aim: atDurability, weight: 4, start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
   {
     family: 'crash',
+    aim: atDurability,
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
-  { family: 'kill', start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill') },
-  { family: 'stop', start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
+  { family: 'kill', aim: atEffects, weight: 3, start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill') },
+  { family: 'stop', aim: atEffects, start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
   {
     family: 'pause',
+    aim: atMessages,
+    weight: 3,
     start(nemesis, victim) {
       nemesis.pause(victim);
       return () => nemesis.resume(victim);
     },
   },
-  { family: 'partition', appliesTo: hasLinks, start: (nemesis, victim) => separate(nemesis, [victim]) },
+  { family: 'partition', aim: atMessages, weight: 2, appliesTo: hasLinks, start: (nemesis, victim) => separate(nemesis, [victim]) },
   {
     family: 'partition',
+    aim: atMessages,
     appliesTo: hasLinks,
     start: (nemesis, _, targets) =>
       separate(nemesis, nemesis.some(nemesis.random.between(1, Math.ceil(targets.length / 2)), targets)),
   },
   {
     family: 'partition',
+    aim: atMessages,
     appliesTo: hasLinks,
     start(nemesis, victim) {
       const senders = neighbours(nemesis, victim);
@@ -278,6 +272,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'fullDisk',
+    aim: atFiles,
     appliesTo: (nemesis, machine, { faults }) => faults !== undefined || isApplication(nemesis, machine),
     start(nemesis, victim) {
       const isFull = nemesis.disk(victim).usedSpaceBytes > 0 && nemesis.fillDisk(victim);

@@ -80,7 +80,7 @@ export interface BoundaryFilter {
 }
 
 /** What a nemesis needs from its run. */
-export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
+export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks' | 'nowNs'> {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
   /** The groups by their names in `machines`, in boot order. */
@@ -234,6 +234,11 @@ export class Nemesis implements VerbHost {
   get members(): readonly number[] {
     // Return a copy, because an untyped script could sort it in place.
     return [...this.group.members];
+  }
+
+  /** The virtual time in nanoseconds. */
+  get nowNs(): number {
+    return this.host.nowNs;
   }
 
   /** The size of the smallest majority. */

@@ -127,6 +127,11 @@ export abstract class VirtualMachine implements Endpoint {
     return this.isUp;
   }
 
+  /** Whether a fault can end its processes in the middle of a turn, at an I/O boundary. */
+  get isInterruptible(): boolean {
+    return false;
+  }
+
   /** Discards the in-memory state of a process that has ended. */
   protected abstract discardProcess(): void;
 

@@ -192,7 +192,7 @@ export class ProcessHost {
       text,
     };
     // A service's own machine may be in the middle of work that it cannot abandon.
-    if (machine instanceof ProcessMachine) world.boundaries.pass(boundary);
+    if (machine.isInterruptible) world.boundaries.pass(boundary);
     else world.boundaries.passAfterTurn(boundary);
     this.checkRunning();
   }
@@ -372,6 +372,10 @@ export class ProcessMachine<Running extends Process = Process> extends VirtualMa
 
   get isUp(): boolean {
     return this.host !== null;
+  }
+
+  override get isInterruptible(): boolean {
+    return true;
   }
 
   /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */

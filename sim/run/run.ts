@@ -16,7 +16,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { defaultNemesis } from '../faults/default_nemesis.ts';
+import { defaultNemesis, firstBootNemesis } from '../faults/default_nemesis.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -212,6 +212,9 @@ export class Run {
       if (wait !== null) world.after(wakeDelayNs(wait), resumeBoot);
     };
     resumeBoot();
+    const { nemesis = {} } = scenario;
+    if (request.faultSchedule === undefined && typeof nemesis === 'object' && !this.isSettingUp)
+      world.startNemesis(firstBootNemesis(injector.createNemesis(primary.name, 'first boot'), nemesis));
   }
 
   get trace(): Trace {
@@ -225,6 +228,12 @@ export class Run {
   /** The time of the next event. */
   get nextNs(): number {
     return this.world.scheduler.nextNs;
+  }
+
+  /** Whether a setup has yet to finish. Faults must not disturb it. */
+  get isSettingUp(): boolean {
+    const hasSetup = this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
+    return hasSetup && this.awaited !== null;
   }
 
   /** The faults that were applied so far. */

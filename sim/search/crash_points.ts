@@ -82,6 +82,8 @@ export class CrashPointSearch {
   readonly machines: readonly string[];
   readonly faults: readonly CrashPointFault[];
   readonly failures: FailureGroup[] = [];
+  /** What each run did, including the one without faults. */
+  readonly activities: Activity[] = [];
   /** The number of points at which every fault has been tried. */
   pointsTried = 0;
   /** The number of runs with a fault. */
@@ -89,7 +91,6 @@ export class CrashPointSearch {
   private readonly request: RunRequest;
   private readonly downNs: number;
   private readonly list: readonly CrashPoint[];
-  private readonly activities: Activity[] = [];
 
   /** Does the run without faults. Throws UsageError for an unknown machine or too many points. */
   constructor(request: RunRequest, options: CrashPointOptions) {

@@ -3,7 +3,7 @@
  * with the result, so they do not depend on microtasks.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { Boundary } from './boundaries.ts';
+import type { PassedBoundary } from './boundaries.ts';
 import { watched } from './open_call.ts';
 
 /** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
@@ -30,7 +30,7 @@ export interface HostWait {
 /** What a fault script yields to wait for an I/O boundary. It is resumed with the boundary, or null. */
 export interface BoundaryWait extends HostWait {
   readonly kind: 'boundary';
-  readonly matches: (boundary: Boundary) => boolean;
+  readonly matches: (boundary: PassedBoundary) => boolean;
   /** May be Infinity. */
   readonly timeoutNs: number;
 }
@@ -80,9 +80,9 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
 }
 
 /** Waits for a boundary that matches. Returns null on timeout. Only a fault script can wait like this. */
-export function* untilBoundary(matches: BoundaryWait['matches'], timeoutMs: number): Script<Boundary | null> {
+export function* untilBoundary(matches: BoundaryWait['matches'], timeoutMs: number): Script<PassedBoundary | null> {
   const timeoutNs = timeoutMs === Infinity ? Infinity : nanoseconds(timeoutMs, 'untilBoundary');
-  return (yield { kind: 'boundary', matches, timeoutNs }) as Boundary | null;
+  return (yield { kind: 'boundary', matches, timeoutNs }) as PassedBoundary | null;
 }
 
 /**

@@ -1,0 +1,147 @@
+/**
+ * How the default nemesis picks the I/O boundary at which a fault lands. A fault at a random time almost never
+ * hits the microseconds between a write and its sync, and one at a random boundary mostly hits heartbeats.
+ *
+ * So the nemesis counts boundaries by site (see `siteOf`) while it waits, and then picks a site instead of an
+ * occurrence. A snapshot that is written once a second is then as likely as 100 heartbeats together:
+ *
+ *     seen        send ping  x 100    write snapshot  x 1    rename snapshot  x 1
+ *     chance      1/3                 1/3                    1/3
+ *
+ * A site that has hardly been seen cannot be planned for, so it may take the fault when it comes up.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import type { BoundaryKind, PassedBoundary } from '../world/boundaries.ts';
+import type { RandomStream } from '../world/random.ts';
+import { type Script, untilBoundary } from '../world/script.ts';
+import type { Nemesis } from './nemesis.ts';
+
+/**
+ * How attractive each kind of boundary is for a fault. `other` covers the kinds that are not listed.
+ * `unsynced` replaces the weight of a send or a log line that happens while the machine has unsynced writes,
+ * because that is what a missing fsync looks like.
+ */
+export type Affinity = Readonly<Partial<Record<BoundaryKind | 'unsynced', number>> & { other: number }>;
+
+/** For power loss. */
+export const atDurability: Affinity = { unsynced: 12, write: 3, sync: 2, rename: 3, truncate: 3, send: 2, other: 1 };
+
+/** For faults that interrupt a process between two effects. */
+export const atEffects: Affinity = { create: 3, truncate: 3, write: 3, rename: 3, remove: 3, send: 2, other: 1 };
+
+/** For faults that lose a request or its response. */
+export const atMessages: Affinity = { receive: 2, send: 2, connect: 1, accept: 1, log: 1, other: 0 };
+
+/** For faults that make the next file operation fail. */
+export const atFiles: Affinity = { create: 1, truncate: 1, write: 1, rename: 1, remove: 1, other: 0 };
+
+/** Picks one of the items with a probability proportional to its weight. Undefined if all weights are 0. */
+export function pickWeighted<Item>(
+  random: RandomStream,
+  items: readonly Item[],
+  weightOf: (item: Item) => number,
+): Item | undefined {
+  const total = items.reduce((sum, item) => sum + weightOf(item), 0);
+  let rest = total === 0 ? 0 : random.below(total);
+  return items.find((item) => (rest -= weightOf(item)) < 0);
+}
+
+interface Site {
+  readonly machine: number;
+  readonly kind: string;
+  readonly isUnsynced: boolean;
+  count: number;
+  lastNs: number;
+  /** The most occurrences in one turn, such as one send for each peer. */
+  burst: number;
+  /** How many faults have landed here. */
+  hits: number;
+}
+
+/** A site that has not been passed for this long is not worth waiting for. */
+const staleMs = 2500;
+/** A site counts as rare during its first occurrences. */
+const rareCountMax = 2;
+const recoveryKinds: ReadonlySet<string> = new Set(['boot', 'connect', 'accept']);
+
+/** The statistics of one run's boundaries, and the waits that use them. */
+export class Aim {
+  private readonly nemesis: Nemesis;
+  private readonly sites = new Map<string, Site>();
+
+  constructor(nemesis: Nemesis) {
+    this.nemesis = nemesis;
+  }
+
+  /** Sleeps, and counts the boundaries that pass meanwhile. */
+  *sleep(ms: number): Script {
+    yield* this.until(() => false, ms);
+  }
+
+  /**
+   * Waits for a site of `machine`, or for a rare one of any of the `machines`. Returns null if the machine has
+   * no suitable site, or does not pass it again soon.
+   */
+  *untilSite(machine: number, machines: readonly number[], affinity: Affinity): Script<PassedBoundary | null> {
+    const { random, nowNs } = this.nemesis;
+    const recent = [...this.sites.values()].filter(
+      (site) => site.machine === machine && nowNs - site.lastNs < staleMs * nsPerMs,
+    );
+    // Spread the faults over the sites.
+    const chosen = pickWeighted(random, recent, (site) => Math.ceil((12 * weightOf(site, affinity)) / (1 + site.hits)));
+    if (chosen === undefined) return null;
+    let skip = random.below(chosen.burst);
+    return yield* this.until(
+      (site) =>
+        site === chosen
+          ? skip-- === 0
+          : site.count <= rareCountMax &&
+            machines.includes(site.machine) &&
+            weightOf(site, affinity) > 0 &&
+            random.chance(1, 8),
+      staleMs,
+    );
+  }
+
+  /**
+   * Waits until one of the machines starts or gets a connection, and then for one of its next boundaries, while
+   * it probably recovers its state. Returns null on timeout.
+   */
+  *untilRecovery(machines: readonly number[], timeoutMs: number): Script<PassedBoundary | null> {
+    const { random } = this.nemesis;
+    const skip = random.between(1, random.pick([3, 8, 16]));
+    const steps = new Map<number, number>();
+    return yield* this.until(({ machine, kind }) => {
+      if (!machines.includes(machine) || !(steps.has(machine) || recoveryKinds.has(kind))) return false;
+      const step = steps.get(machine) ?? 0;
+      steps.set(machine, step + 1);
+      return step === skip;
+    }, timeoutMs);
+  }
+
+  private until(isWanted: (site: Site) => boolean, timeoutMs: number): Script<PassedBoundary | null> {
+    return untilBoundary((boundary) => {
+      const site = this.count(boundary);
+      if (!isWanted(site)) return false;
+      site.hits++;
+      return true;
+    }, timeoutMs);
+  }
+
+  private count({ machine, kind, site: name, ordinal }: PassedBoundary): Site {
+    const { nemesis, sites } = this;
+    const isUnsynced = (kind === 'send' || kind === 'log') && nemesis.disk(machine).hasUnsynced();
+    const key = isUnsynced ? `${name} unsynced` : name;
+    const site = sites.get(key) ?? { machine, kind, isUnsynced, count: 0, lastNs: 0, burst: 1, hits: 0 };
+    sites.set(key, site);
+    site.count++;
+    site.lastNs = nemesis.nowNs;
+    site.burst = Math.max(site.burst, ordinal + 1);
+    return site;
+  }
+}
+
+function weightOf({ kind, isUnsynced }: Site, affinity: Affinity): number {
+  const weights: Readonly<Record<string, number | undefined>> = affinity;
+  return (isUnsynced ? affinity.unsynced : undefined) ?? weights[kind] ?? affinity.other;
+}

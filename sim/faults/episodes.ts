@@ -1,0 +1,175 @@
+/**
+ * The timing of the default nemesis. Each seed enables a random subset of the faults (swarm testing) and draws
+ * a style. It then repeats one episode:
+ *
+ *     conditions      |---------- slow disk, lossy links, ... ----------|
+ *     interruptions      kill --- restart   reset   crash --- restart
+ *                        ^                  ^       ^
+ *                        at a site          during the recovery from the previous one
+ *
+ * A condition degrades the environment for as long as it lasts. An interruption does its harm at the moment
+ * at which it lands, so it is often aimed at an I/O boundary (aim.ts).
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import type { Boundary } from '../world/boundaries.ts';
+import type { RandomStream } from '../world/random.ts';
+import type { Script } from '../world/script.ts';
+import { type Affinity, Aim, pickWeighted } from './aim.ts';
+import type { Nemesis } from './nemesis.ts';
+
+/** A fault that the default nemesis can start and later heal. */
+export interface DisruptionRules {
+  /** The boundaries that an interruption aims at. A fault without this field is a condition. */
+  readonly aim?: Affinity;
+  /** How often it is picked, relative to the other interruptions or conditions (default 1). */
+  readonly weight?: number;
+  /**
+   * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
+   * `targets`. `peer` is the other end of the I/O at which it is aimed, if there is one.
+   */
+  readonly start: (nemesis: Nemesis, victim: number, targets: readonly number[], peer?: number) => () => unknown;
+}
+
+/** What varies between seeds, besides the set of faults. */
+interface Style {
+  /** The share of interruptions that are aimed. */
+  readonly aimedPercent: number;
+  /** The share of interruptions that are followed by another one during the recovery. */
+  readonly repeatPercent: number;
+  /** The limits on the duration of an interruption, one of which is picked each time. */
+  readonly downMs: readonly number[];
+}
+
+/**
+ * Brief outages allow many attempts in a run, and end before peers and clients have moved on. Long ones let
+ * timeouts fire and leases expire.
+ */
+const styles: readonly Style[] = [
+  { aimedPercent: 95, repeatPercent: 40, downMs: [10, 10, 50, 300] },
+  { aimedPercent: 80, repeatPercent: 50, downMs: [20, 300, 1500, 3000] },
+  { aimedPercent: 50, repeatPercent: 30, downMs: [1000, 4000, 8000] },
+];
+
+const quietStartMs = 500;
+const recoveryMs = 2000;
+
+/** The episodes of one run. */
+export class Episodes<Rules extends DisruptionRules> {
+  private readonly nemesis: Nemesis;
+  private readonly random: RandomStream;
+  private readonly aim: Aim;
+  private readonly targetsFor: (rules: Rules) => readonly number[];
+  private readonly shuffled: readonly Rules[];
+  private readonly enabledPercent: number;
+  private readonly style: Style;
+
+  /** `targetsFor` returns the machines that a fault can target at the time of the call. */
+  constructor(nemesis: Nemesis, faults: readonly Rules[], targetsFor: (rules: Rules) => readonly number[]) {
+    this.nemesis = nemesis;
+    this.random = nemesis.random;
+    this.aim = new Aim(nemesis);
+    this.targetsFor = targetsFor;
+    this.shuffled = this.random.shuffle(faults);
+    this.enabledPercent = this.random.between(1, 100);
+    this.style = this.random.pick(styles);
+  }
+
+  /** Runs until the fault phase ends. */
+  *run(): Script {
+    const { aim, random, nemesis } = this;
+    yield* aim.sleep(quietStartMs);
+    for (;;) {
+      yield* aim.sleep(random.between(50, 1000));
+      const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
+      const enabled = possible.slice(0, Math.ceil((possible.length * this.enabledPercent) / 100));
+      const interruptions = enabled.filter((each) => each.aim !== undefined);
+      const conditions = enabled.filter((each) => each.aim === undefined);
+      const count = interruptions.length === 0 ? 2 : random.below(3);
+      const picked = new Set(Array.from({ length: count }, () => this.pick(conditions) ?? []).flat());
+      const heals = [...picked].map((rules) => this.start(rules, null));
+      // A condition needs time to have an effect, with and without an interruption.
+      const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
+      const endNs = nemesis.nowNs + lastsMs * nsPerMs;
+      do {
+        if (heals.length > 0) yield* aim.sleep(random.between(20, 1000));
+        yield* this.interrupt(interruptions);
+      } while (nemesis.nowNs < endNs);
+      for (const heal of heals) heal();
+    }
+  }
+
+  /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
+  private *interrupt(interruptions: readonly Rules[]): Script {
+    const { aim, random, style, nemesis } = this;
+    let rules = this.pick(interruptions);
+    if (rules === undefined) return;
+    let boundary = yield* this.untilSite(rules);
+    for (;;) {
+      const heals = [this.start(rules, boundary)];
+      const downMs = random.between(1, random.pick(style.downMs));
+      const endNs = nemesis.nowNs + downMs * nsPerMs;
+      if (random.chance(1, 3)) {
+        // Overlap two faults. The second one lands at once, or as a client fails over.
+        const second = this.pickNext(interruptions, rules);
+        const isAtOnce = random.chance(1, 2);
+        const failover = isAtOnce ? null : yield* aim.untilRecovery(this.targetsFor(second), downMs);
+        if (isAtOnce || failover !== null) heals.push(this.start(second, failover));
+      }
+      yield* aim.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
+      for (const heal of heals) heal();
+      if (!random.chance(style.repeatPercent, 100)) return;
+      rules = this.pickNext(interruptions, rules);
+      boundary = yield* aim.untilRecovery(this.targetsFor(rules), Math.min(recoveryMs, 200 + 2 * downMs));
+      if (boundary === null) return;
+    }
+  }
+
+  private *untilSite(rules: Rules): Script<Boundary | null> {
+    const targets = this.targetsFor(rules);
+    if (rules.aim === undefined || targets.length === 0) return null;
+    if (!this.random.chance(this.style.aimedPercent, 100)) return null;
+    return yield* this.aim.untilSite(drawVictim(this.nemesis, targets), targets, rules.aim);
+  }
+
+  private pick(faults: readonly Rules[]): Rules | undefined {
+    return pickWeighted(this.random, faults, ({ weight = 1 }) => weight);
+  }
+
+  /** Recovery code often fails on the very fault that it recovers from, so that fault is favoured. */
+  private pickNext(faults: readonly Rules[], previous: Rules): Rules {
+    return this.random.chance(1, 2) ? previous : (this.pick(faults) ?? previous);
+  }
+
+  /** At a boundary, the fault usually hits the machine that passes it, and otherwise the peer or any target. */
+  private start(rules: Rules, boundary: Boundary | null): () => unknown {
+    const { nemesis, random } = this;
+    const targets = this.targetsFor(rules);
+    if (targets.length === 0) return () => undefined;
+    if (boundary === null) return rules.start(nemesis, drawVictim(nemesis, targets), targets);
+    const { machine, target } = boundary;
+    const peer = [...nemesis.machines(), ...nemesis.clientEndpoints].find((each) => nemesis.lane(each).name === target);
+    if (random.chance(3, 4)) return rules.start(nemesis, machine, targets, peer);
+    const other = peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
+    return rules.start(nemesis, other, targets, other === machine ? peer : machine);
+  }
+}
+
+/**
+ * Whether the machine runs an ordinary program, as opposed to a replica with leader and follower roles. Such
+ * a program is usually the code under test.
+ */
+export function isApplication(nemesis: Nemesis, machine: number): boolean {
+  return nemesis.lane(machine).kind === 'machine';
+}
+
+/**
+ * Picks the machine to target at random. It favours machines that run ordinary programs, and after those,
+ * leaders.
+ */
+function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
+  const { random } = nemesis;
+  const applications = targets.filter((each) => isApplication(nemesis, each));
+  if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
+  const leaders = targets.filter((each) => nemesis.believesItLeads(each));
+  return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
+}
