@@ -1,7 +1,18 @@
-/** Host names. A name resolves to one machine (`worker-2`) or to all machines of a group (`worker`). */
+/**
+ * Host names. A name resolves to one machine (`worker-2`) or to all machines of a group (`worker`). `Dns` holds
+ * the records, which never change. A program sees them through the `Resolver`, which faults affect.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import type { RandomStream } from './random.ts';
 
 /** The IPv4 address of the machine with this number. */
 export const addressOf = (machine: number): string => `10.0.${machine >> 8}.${machine & 255}`;
+
+/** An address that this machine is said to have had before. Nothing responds there. */
+const formerAddressOf = (machine: number): string => `10.1.${machine >> 8}.${machine & 255}`;
+
+/** Whether a stale lookup may have returned this address. */
+export const isFormerAddress = (address: string): boolean => address.startsWith('10.1.');
 
 /** The name service of one simulation. Names are case-insensitive. */
 export class Dns {
@@ -21,5 +32,67 @@ export class Dns {
   /** Returns the machines with this name or address, or an empty list. */
   resolve(name: string): readonly number[] {
     return this.records.get(name.toLowerCase()) ?? [];
+  }
+}
+
+/**
+ * How a machine's lookups behave:
+ *
+ * - `normal`: they take a fraction of a millisecond.
+ * - `slow`: they take up to 5 s, the time after which a lost query is sent again (resolv.conf(5)).
+ * - `fail`: they fail with EAI_AGAIN, as when the name server responds with SERVFAIL (getaddrinfo(3)).
+ * - `stale`: the first address is one that the machine no longer has, as when an old record is still cached.
+ */
+export type DnsMode = 'normal' | 'slow' | 'fail' | 'stale';
+
+/** The outcome of a lookup. */
+export interface Lookup {
+  /** How long the caller must wait before it uses the result. */
+  readonly delayNs: number;
+  /** The IPv4 addresses, or getaddrinfo's error. The machines of a group are in random order. */
+  readonly result: readonly string[] | 'EAI_AGAIN' | 'EAI_NONAME';
+}
+
+const lookupNs = 100_000;
+
+/** Resolves names for programs, like getaddrinfo(3). */
+export class Resolver {
+  /**
+   * The machines whose mode is not `normal`.
+   * @internal
+   */
+  readonly modes = new Map<number, DnsMode>();
+  /**
+   * When the last slow lookup completes, or 0.
+   * @internal
+   */
+  slowUntilNs = 0;
+  private readonly dns: Dns;
+  private readonly random: RandomStream;
+  private readonly nowNs: () => number;
+  private readonly streams = new Map<number, RandomStream>();
+
+  /** @internal */
+  constructor(dns: Dns, random: RandomStream, nowNs: () => number) {
+    this.dns = dns;
+    this.random = random;
+    this.nowNs = nowNs;
+  }
+
+  /** Looks up a name for a process on `machine`. Its own name is in /etc/hosts, so no fault affects that. */
+  lookUp(machine: number, name: string): Lookup {
+    const random = this.streams.get(machine) ?? this.random.fork(`dns/n${machine}`);
+    this.streams.set(machine, random);
+    const machines = random.shuffle(this.dns.resolve(name.replace(/\.$/, '')));
+    const [first] = machines;
+    const mode = machines.length === 1 && first === machine ? 'normal' : this.modes.get(machine);
+    let delayNs = lookupNs + random.exponential(lookupNs);
+    if (mode === 'slow') {
+      delayNs += random.between(100, 5000) * nsPerMs;
+      this.slowUntilNs = Math.max(this.slowUntilNs, this.nowNs() + delayNs);
+    }
+    if (mode === 'fail') return { delayNs, result: 'EAI_AGAIN' };
+    if (first === undefined) return { delayNs, result: 'EAI_NONAME' };
+    return { delayNs, result: [...(mode === 'stale' ? [formerAddressOf(first)] : []), ...machines.map(addressOf)] };
   }
 }

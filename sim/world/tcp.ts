@@ -1,52 +1,32 @@
 /**
- * TCP over the world's links. Bytes arrive once and in order, or the connection ends.
+ * TCP over the world's links: ports, listeners, and the path of a segment between two machines. One end of a
+ * connection is in tcp_socket.ts, and docs/reference/network.md describes the whole model.
  *
- *     lost, partitioned, corrupt   retransmitted with backoff from 200 ms, then ETIMEDOUT (as on Linux)
- *     held                         waits on the link, and later segments wait for it at the receiver
- *     no listener                  ECONNREFUSED
- *     the process ends             its kernel closes the connection, and resets it on more data
- *     power loss                   no retransmission; the peer gets ECONNRESET after 2 s (keep-alive)
- *     the process is paused        its kernel accepts connections and data until the window is full
+ *     no listener             the kernel responds with a reset: ECONNREFUSED
+ *     the process ends        its kernel closes its sockets
+ *     the process is paused   its kernel accepts connections, and data until the buffer is full
+ *     power loss              the machine is silent. After its restart it resets the connections that it forgot
+ *
+ * Acknowledgements and window updates are not segments. The sender learns of them, and of losses, at once.
  */
-import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
+import type { RandomStream } from './random.ts';
+import { TcpSocket } from './tcp_socket.ts';
 
 /** One end of a connection. */
 export interface TcpAddress {
-  /** The machine's number. */
+  /** The machine's number, or 0 for an address that no machine has. */
   readonly machine: number;
   /** A number, or the path of a Unix socket. */
   readonly port: number | string;
 }
 
-/** Why a connection failed. */
-export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT';
-
-/**
- * Receives a socket's events. Each is delivered in a separate callback of the owning process. No event
- * arrives after the socket's `close`.
- */
-export interface TcpHandler {
-  /** Called when an outgoing connection is established. */
-  onConnected?(): void;
-  /**
-   * Called with received bytes, or with null at the end of the stream. The bytes count against the peer's
-   * send window until the process calls the socket's `consume`.
-   */
-  onData(bytes: Uint8Array | null): void;
-  /** Called when the connection fails or is reset. */
-  onError(code: TcpErrorCode): void;
-}
-
-/** A TCP segment on a link. */
+/** A TCP segment on a link. A `probe` has no data: it is a keep-alive or a window probe. */
 export interface TcpSegment {
-  readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset';
+  readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset' | 'probe';
   readonly from: number;
   readonly to: number;
-  /**
-   * The segment's sequence number within its direction of the connection. It is -1 for segments that are
-   * handled on arrival regardless of order: a connection request, and the reset after a power loss.
-   */
+  /** The position of a `data` or `close` segment within its direction of the connection. Otherwise -1. */
   readonly sequence: number;
   readonly bytes: Uint8Array;
   /** The trace event that caused the segment. */
@@ -59,6 +39,7 @@ export interface TcpSegment {
  */
 export interface TcpHost {
   readonly network: VirtualNetwork;
+  readonly random: RandomStream;
   nowNs(): number;
   after(delayNs: number, task: () => void): void;
   onSend(segment: TcpSegment): number;
@@ -70,7 +51,7 @@ export interface TcpHost {
 export interface TcpOwner {
   readonly machine: { readonly number: number; readonly cause: number };
   post(callback: () => unknown, delayNs: number, cause: number): void;
-  onEnd(callback: (lostPower: boolean) => void): void;
+  onEnd(callback: () => void): void;
 }
 
 /** Options of `listen`. */
@@ -89,24 +70,33 @@ export interface TcpListener {
   close(): void;
 }
 
-interface Binding extends ListenOptions {
+/** A port that is in use. */
+export interface Binding extends ListenOptions {
   readonly sockets: TcpSockets;
-  readonly accept: (socket: TcpSocket) => TcpHandler;
+  readonly accept: (socket: TcpSocket) => void;
 }
 
-/** A sender should wait while its peer has more unconsumed bytes than this. */
-export const tcpWindowBytes = 1024 * 1024;
-const noBytes = new Uint8Array(0);
-const segmentBytesMax = 64 * 1024;
-const loopbackNs = 50_000;
-const keepAliveNs = 2 * nsPerSecond;
-const connectRetries = { firstNs: nsPerSecond, count: 6 };
-const dataRetries = { firstNs: 200 * nsPerMs, count: 15 };
-const retryNsMax = 120 * nsPerSecond;
+/**
+ * How a machine's reads divide the byte stream:
+ *
+ * - `normal`: a read returns everything that has arrived.
+ * - `split`: a read may end at any byte.
+ * - `coalesce`: the reader wakes up late, so that one read returns several writes.
+ */
+export type Segmentation = 'normal' | 'split' | 'coalesce';
+
+/** What the two ends of a connection share. */
+export interface TcpPath {
+  /** Whether the network drops all its segments. */
+  isBlackholed: boolean;
+}
+
+const firstEphemeralPort = 32_768;
+const ephemeralPorts = 28_000;
 
 const keyOf = ({ machine, port }: TcpAddress): string => `${machine}:${port}`;
 
-/** The listening ports of all machines in one simulation. */
+/** The ports and connections of all machines in one simulation. */
 export class TcpNetwork {
   readonly host: TcpHost;
   /** The active listeners, keyed by `machine:port`. */
@@ -116,23 +106,28 @@ export class TcpNetwork {
    * 127.0.0.1.
    */
   readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
-  /** The retransmission timers that are running. */
-  readonly retransmissions = new Set<{ readonly atNs: number; isNeeded(): boolean }>();
+  /** The sockets that some kernel still holds, oldest first. */
+  readonly live = new Set<TcpSocket>();
+  /** The machines whose segmentation is not `normal`. */
+  readonly segmentation = new Map<number, Segmentation>();
+  readonly blackholes = new Set<TcpPath>();
+  private readonly unpowered = new Set<number>();
+  private readonly readStreams = new Map<number, RandomStream>();
   private ephemeralCount = 0;
 
   constructor(host: TcpHost) {
     this.host = host;
   }
 
-  /** When the last segment that waits for its retransmission timer will be sent, or 0 if none waits. */
-  get lastRetransmissionNs(): number {
-    let lastNs = 0;
-    for (const timer of this.retransmissions) if (timer.isNeeded()) lastNs = Math.max(lastNs, timer.atNs);
-    return lastNs;
+  allocatePort(machine: number): number {
+    const port = firstEphemeralPort + (this.ephemeralCount++ % ephemeralPorts);
+    return this.bindings.has(keyOf({ machine, port })) ? this.allocatePort(machine) : port;
   }
 
-  allocatePort(): number {
-    return 32_768 + (this.ephemeralCount++ % 28_000);
+  /** Returns the listener that a connection from the machine `from` would reach. */
+  listenerAt(address: TcpAddress, from: number): Binding | undefined {
+    const binding = this.bindings.get(keyOf(address));
+    return binding?.isLocal === true && from !== address.machine ? undefined : binding;
   }
 
   /** Whether the address has had a listener that the machine `from` could connect to. */
@@ -140,23 +135,104 @@ export class TcpNetwork {
     const bound = this.everBound.get(keyOf(address));
     return bound !== undefined && (!bound.isLocal || from === address.machine);
   }
+
+  /** The random stream that decides how a machine's reads are split and delayed. */
+  readRandom(machine: number): RandomStream {
+    const random = this.readStreams.get(machine) ?? this.host.random.fork(`reads/n${machine}`);
+    this.readStreams.set(machine, random);
+    return random;
+  }
+
+  // --- Faults
+
+  /** Makes the machine forget its connections without notifying its peers, and silences it. */
+  powerOff(machine: number): void {
+    this.unpowered.add(machine);
+    for (const socket of this.live) if (socket.local.machine === machine) socket.forget();
+  }
+
+  powerOn(machine: number): void {
+    this.unpowered.delete(machine);
+  }
+
+  isPowered(machine: number): boolean {
+    return !this.unpowered.has(machine);
+  }
+
+  /**
+   * Returns one socket for each established connection between a machine of `from` and another machine of
+   * `to`, whichever of them opened it. The oldest comes first.
+   */
+  connectionsBetween(from: readonly number[], to: readonly number[]): TcpSocket[] {
+    const byPath = new Map<TcpPath, TcpSocket>();
+    for (const socket of this.live) {
+      const [one, two] = [socket.local.machine, socket.remote.machine];
+      const joins = (from.includes(one) && to.includes(two)) || (from.includes(two) && to.includes(one));
+      if (joins && one !== two && socket.isEstablished) byPath.set(socket.path, socket);
+    }
+    return [...byPath.values()];
+  }
+
+  blackhole({ path }: TcpSocket): void {
+    path.isBlackholed = true;
+    this.blackholes.add(path);
+  }
+
+  endBlackholes(paths: Iterable<TcpPath> = this.blackholes): void {
+    for (const path of paths) {
+      path.isBlackholed = false;
+      this.blackholes.delete(path);
+    }
+  }
+
+  // --- The path of a segment
+
+  /**
+   * Carries a segment to the other machine, and calls exactly one of the callbacks. Within one machine it
+   * arrives before this call returns, as on Linux's loopback interface.
+   */
+  transmit(segment: TcpSegment, path: TcpPath, onArrival: (event: number) => void, onLoss?: () => void): void {
+    const { host } = this;
+    const { network } = host;
+    const { from, to } = segment;
+    if (from === to) return onArrival(segment.cause);
+    const sent = host.onSend(segment);
+    const drop = (reason: DropReason): void => {
+      host.onDrop(segment, sent, reason);
+      onLoss?.();
+    };
+    const enterLink = (wasHeld: boolean): void => {
+      const passage = network.send(from, to, host.nowNs(), otherTraffic, segment.bytes.length);
+      if (passage.fate === 'drop') return drop(passage.reason);
+      // A segment that was held and then released is not held again, even if the link's `hold` fault is still
+      // active.
+      if (passage.fate === 'hold' && !wasHeld)
+        return network.hold(from, to, { release: () => enterLink(true), lose: () => drop('loss') });
+      if (passage.corrupt) return drop('corrupt');
+      host.after(passage.deliverNs - host.nowNs(), () => {
+        if (!network.isOpen(from, to)) drop('partition');
+        else if (path.isBlackholed) drop('blackhole');
+        else if (this.unpowered.has(to)) drop('targetDown');
+        else onArrival(host.onDeliver(segment, sent));
+      });
+    };
+    enterLink(false);
+  }
 }
 
 /**
  * The sockets of one process. They are closed when it ends.
  *
  * @example
- * import type { ProcessHost } from 'detcd';
+ * import { type ProcessHost, TcpStream } from 'detcd';
  *
  * export function serveEcho(host: ProcessHost): void {
- *   host.tcp.listen(7, (socket) => ({
- *     onData(bytes) {
- *       if (bytes === null) return socket.close();
- *       socket.consume(bytes.length);
- *       socket.write(bytes);
- *     },
- *     onError: () => socket.close(),
- *   }));
+ *   host.tcp.listen(7, (socket) => {
+ *     const stream: TcpStream = new TcpStream(socket, {
+ *       onData: (bytes) => (bytes === null ? stream.end() : stream.write(bytes)),
+ *       onError: () => stream.close(),
+ *     });
+ *   });
  * }
  */
 export class TcpSockets {
@@ -171,23 +247,24 @@ export class TcpSockets {
   constructor(tcp: TcpNetwork, owner: TcpOwner) {
     this.tcp = tcp;
     this.owner = owner;
-    owner.onEnd((lostPower) => {
+    owner.onEnd(() => {
       for (const listener of this.listeners) listener.close();
-      for (const socket of this.open) {
-        if (lostPower) socket.losePower();
-        else socket.close();
-      }
+      for (const socket of this.open) socket.release('close');
     });
   }
 
-  /** Listens on a port, or on an ephemeral one for 0. Returns null if the port is in use (EADDRINUSE). */
+  /**
+   * Listens on a port, or on an ephemeral one for 0, and calls `accept` for each new connection. Returns null
+   * if the port is in use (EADDRINUSE).
+   */
   listen(
     port: TcpAddress['port'],
-    accept: (socket: TcpSocket) => TcpHandler,
+    accept: (socket: TcpSocket) => void,
     options: ListenOptions = {},
   ): TcpListener | null {
     const { bindings, everBound } = this.tcp;
-    const address = { machine: this.owner.machine.number, port: port === 0 ? this.tcp.allocatePort() : port };
+    const machine = this.owner.machine.number;
+    const address = { machine, port: port === 0 ? this.tcp.allocatePort(machine) : port };
     const key = keyOf(address);
     if (bindings.has(key)) return null;
     bindings.set(key, { ...options, sockets: this, accept });
@@ -205,225 +282,12 @@ export class TcpSockets {
     return listener;
   }
 
-  /** Starts to connect. The socket can be written to from `onConnected` on. */
-  connect(remote: TcpAddress, handler: TcpHandler, protocols: readonly string[] | null = null): TcpSocket {
-    const local = { machine: this.owner.machine.number, port: this.tcp.allocatePort() };
+  /** Starts to connect, like connect(2) on a non-blocking socket. See `TcpSocket.isConnecting`. */
+  connect(remote: TcpAddress, protocols: readonly string[] | null = null): TcpSocket {
+    const machine = this.owner.machine.number;
+    const local = { machine, port: this.tcp.allocatePort(machine) };
     const socket = new TcpSocket(this.tcp, this, local, remote, protocols);
-    socket.startHandshake(handler);
+    socket.startHandshake();
     return socket;
-  }
-}
-
-/** One end of a connection, in the kernel of its machine. */
-export class TcpSocket {
-  /** The address of this end. */
-  readonly local: TcpAddress;
-  /** The address of the peer. */
-  readonly remote: TcpAddress;
-  private readonly tcp: TcpNetwork;
-  /** The owning process's sockets. Null if this socket exists only to refuse a connection. */
-  private readonly sockets: TcpSockets | null;
-  private readonly protocols: readonly string[] | null;
-  private handler: TcpHandler | null = null;
-  private peer: TcpSocket | null = null;
-  /**
-   * A `closed` socket was released by its process. It still retransmits its data, and answers new data with a
-   * reset. A `dead` socket sends nothing more, because its connection failed or its machine lost power.
-   */
-  private state: 'open' | 'closed' | 'dead' = 'open';
-  private isShutDown = false;
-  private sentCount = 0;
-  private receivedCount = 0;
-  private readonly outOfOrder = new Map<number, TcpSegment>();
-  private unconsumedBytes = 0;
-  private onWritable: (() => void) | null = null;
-
-  /** @internal */
-  constructor(
-    tcp: TcpNetwork,
-    sockets: TcpSockets | null,
-    local: TcpAddress,
-    remote: TcpAddress,
-    protocols: readonly string[] | null,
-  ) {
-    this.tcp = tcp;
-    this.sockets = sockets;
-    this.local = local;
-    this.remote = remote;
-    this.protocols = protocols;
-    sockets?.open.add(this);
-  }
-
-  /** The ALPN protocols that the peer offers, or null. */
-  get peerProtocols(): readonly string[] | null {
-    return this.peer?.protocols ?? null;
-  }
-
-  /**
-   * The number of bytes that can still be written before the peer's receive window is full. While it is
-   * negative, the writer should wait for `whenWritable`.
-   */
-  get windowBytes(): number {
-    return tcpWindowBytes - this.unconsumedBytes;
-  }
-
-  /** Sends a copy of the bytes. Throws if the socket is not connected yet. */
-  write(bytes: Uint8Array): void {
-    if (this.state !== 'open' || this.isShutDown) return;
-    if (this.peer === null) throw new Error('write: the socket is not connected: wait for onConnected');
-    this.unconsumedBytes += bytes.length;
-    for (let at = 0; at < bytes.length; at += segmentBytesMax)
-      this.send('data', new Uint8Array(bytes.subarray(at, at + segmentBytesMax)));
-  }
-
-  /** Calls `callback` once, as soon as `windowBytes` is not negative. */
-  whenWritable(callback: () => void): void {
-    this.onWritable = callback;
-    this.wakeWriter();
-  }
-
-  /**
-   * Reports that the process has read this many of the received bytes, which lets the peer send that many
-   * more.
-   */
-  consume(count: number): void {
-    if (this.peer === null) return;
-    this.peer.unconsumedBytes -= count;
-    this.peer.wakeWriter();
-  }
-
-  /** Ends the outgoing stream. The socket still receives. */
-  shutDown(): void {
-    if (!this.isShutDown) this.send('close');
-    this.isShutDown = true;
-  }
-
-  /** Releases the socket. With `reset` the peer gets ECONNRESET instead of the end of the stream. */
-  close(how: 'close' | 'reset' = 'close'): void {
-    this.sockets?.open.delete(this);
-    this.handler = null;
-    if (this.state !== 'open') return;
-    this.state = 'closed';
-    if (this.peer === null) return;
-    // Also reset if the peer is waiting for window space, because it would otherwise wait forever.
-    if (how === 'reset' || this.peer.onWritable !== null) this.send('reset');
-    else this.shutDown();
-  }
-
-  /** Sends the connection request. Only `TcpSockets.connect` calls this. */
-  startHandshake(handler: TcpHandler): void {
-    this.handler = handler;
-    this.transmit(this.createSegment('connect', -1), 0);
-  }
-
-  /** Kills the socket when its machine loses power. The peer gets a reset after the keep-alive timeout. */
-  losePower(): void {
-    this.state = 'dead';
-    this.tcp.host.after(keepAliveNs, () => this.transmit(this.createSegment('reset', -1, noBytes, -1), 0));
-  }
-
-  private wakeWriter(): void {
-    if (this.onWritable === null || this.windowBytes < 0) return;
-    this.sockets?.owner.post(this.onWritable, loopbackNs, -1);
-    this.onWritable = null;
-  }
-
-  private createSegment(
-    type: TcpSegment['type'],
-    sequence: number,
-    bytes: Uint8Array = noBytes,
-    cause = this.sockets?.owner.machine.cause ?? -1,
-  ): TcpSegment {
-    return { type, from: this.local.machine, to: this.remote.machine, sequence, bytes, cause };
-  }
-
-  private send(type: TcpSegment['type'], bytes?: Uint8Array, cause?: number): void {
-    if (this.state !== 'dead') this.transmit(this.createSegment(type, this.sentCount++, bytes, cause), 0);
-  }
-
-  private transmit(segment: TcpSegment, retries: number): void {
-    const { host } = this.tcp;
-    const { network } = host;
-    const { from, to } = segment;
-    if (from === to) return host.after(loopbackNs, () => this.arrive(segment, segment.cause));
-    const sent = host.onSend(segment);
-    const drop = (reason: DropReason): void => {
-      host.onDrop(segment, sent, reason);
-      this.retransmit(segment, retries);
-    };
-    const enterLink = (wasHeld: boolean): void => {
-      const passage = network.send(from, to, host.nowNs(), otherTraffic, segment.bytes.length);
-      if (passage.fate === 'drop') return drop(passage.reason);
-      // A segment that was held and then released is not held again, even if the link's `hold` fault is still
-      // active.
-      if (passage.fate === 'hold' && !wasHeld)
-        return network.hold(from, to, { release: () => enterLink(true), lose: () => drop('loss') });
-      if (passage.corrupt) return drop('corrupt');
-      host.after(passage.deliverNs - host.nowNs(), () => {
-        if (network.isOpen(from, to)) this.arrive(segment, host.onDeliver(segment, sent));
-        else drop('partition');
-      });
-    };
-    enterLink(false);
-  }
-
-  private retransmit(segment: TcpSegment, retries: number): void {
-    const { firstNs, count } = segment.type === 'connect' ? connectRetries : dataRetries;
-    const { host, retransmissions } = this.tcp;
-    const delayNs = Math.min(firstNs * (1 << retries), retryNsMax);
-    const isNeeded = (): boolean =>
-      segment.type === 'connect' ? this.state === 'open' : this.state !== 'dead' || segment.type === 'reset';
-    const timer = { atNs: host.nowNs() + delayNs, isNeeded };
-    retransmissions.add(timer);
-    host.after(delayNs, () => {
-      retransmissions.delete(timer);
-      if (!isNeeded()) return;
-      if (retries < count) this.transmit(segment, retries + 1);
-      else this.fail('ETIMEDOUT', -1);
-    });
-  }
-
-  /** Called when a segment that this socket sent reaches the remote machine. */
-  private arrive(segment: TcpSegment, event: number): void {
-    if (segment.type !== 'connect') return this.peer?.receive(segment, event);
-    const { tcp, local, remote } = this;
-    const bound = tcp.bindings.get(keyOf(remote));
-    const binding = bound?.isLocal === true && local.machine !== remote.machine ? undefined : bound;
-    const peer = new TcpSocket(tcp, binding?.sockets ?? null, remote, local, binding?.protocols ?? null);
-    [this.peer, peer.peer] = [peer, this];
-    peer.send(binding === undefined ? 'reset' : 'accept', noBytes, event);
-    peer.post(event, () => {
-      if (binding === undefined || tcp.bindings.get(keyOf(remote)) !== binding) return peer.close('reset');
-      const handler = binding.accept(peer);
-      if (binding.sockets.open.has(peer)) peer.handler = handler;
-    });
-  }
-
-  private receive(segment: TcpSegment, event: number): void {
-    if (segment.sequence < 0) return this.fail('ECONNRESET', event);
-    const { outOfOrder } = this;
-    outOfOrder.set(segment.sequence, segment);
-    for (
-      let next = outOfOrder.get(this.receivedCount);
-      next !== undefined;
-      next = outOfOrder.get(this.receivedCount)
-    ) {
-      outOfOrder.delete(this.receivedCount++);
-      const { type, bytes } = next;
-      if (type === 'reset') this.fail(this.peer?.sockets === null ? 'ECONNREFUSED' : 'ECONNRESET', event);
-      else if (this.state !== 'open') {
-        if (type !== 'close') this.send('reset', noBytes, event);
-      } else if (type === 'accept') this.post(event, () => this.handler?.onConnected?.());
-      else this.post(event, () => this.handler?.onData(type === 'data' ? bytes : null));
-    }
-  }
-
-  private fail(code: TcpErrorCode, event: number): void {
-    if (this.state === 'open') this.post(event, () => this.handler?.onError(code));
-    this.state = 'dead';
-  }
-
-  private post(cause: number, callback: () => void): void {
-    this.sockets?.owner.post(callback, 0, cause);
   }
 }

@@ -1,0 +1,181 @@
+/**
+ * The faults of TCP connections and of DNS. They affect only programs that use sockets.
+ *
+ *     tcpReset          both ends of a connection get a reset          once
+ *     tcpBlackhole      a connection's segments are dropped            until `release` or `heal`
+ *     tcpSegmentation   reads are split or coalesced                   until it is set to `normal`
+ *     dns               lookups are slow, fail or are stale            until it is set to `normal`
+ *
+ * Splitting and coalescing are legal at any time. They are faults all the same, so that a failure report can
+ * name them as the cause, and so that a shrunk run has them only where it needs them.
+ */
+import * as z from 'zod';
+import { wholeNumber } from '../base/input.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { DnsMode } from '../world/dns.ts';
+import type { Segmentation } from '../world/tcp.ts';
+import { fault, faultLabel, type FaultWorld, type NameOf, type VerbHost } from './fault.ts';
+import { endpointList, type MachineList } from './fields.ts';
+import { fewerEnds } from './network.ts';
+
+// --- Faults of single connections
+
+const connectionFields = { from: endpointList, to: endpointList, nth: wholeNumber(0).optional() };
+
+interface ConnectionChoice {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  readonly nth?: number;
+}
+
+/** `nth` wraps around, so that the fault still applies when shrinking has removed some connections. */
+function chosenConnections({ tcp }: FaultWorld, { from, to, nth }: ConnectionChoice) {
+  const all = tcp.connectionsBetween(from, to);
+  return nth === undefined ? all : all.filter((_, i) => i === nth % all.length);
+}
+
+function describeConnections({ from, to, nth }: ConnectionChoice, nameOf: NameOf): StructuredMessage {
+  const ends = { from: from.map(nameOf), to: to.map(nameOf) };
+  return nth === undefined
+    ? msg('fault/connections', 'the connections between {from} and {to}', ends)
+    : msg('fault/one-connection', 'a connection between {from} and {to}', ends);
+}
+
+function connectionLine(verb: string) {
+  return ({ from, to, nth }: ConnectionChoice, literal: (value: unknown) => string): string =>
+    `${verb}(${literal(from)}, ${literal(to)}${nth === undefined ? '' : `, ${nth}`})`;
+}
+
+const tcpReset = fault('tcpReset', connectionFields)({
+  does: 'resets the open TCP connections between the machines in `from` and those in `to`: both ends get ECONNRESET, and data in flight is lost. `nth` selects one connection, counting from 0 for the oldest and wrapping around',
+  permits: (world, action) => chosenConnections(world, action).length > 0,
+  apply(world, action, cause) {
+    for (const socket of chosenConnections(world, action)) socket.resetBothEnds(cause);
+  },
+  describe: (action, nameOf) =>
+    msg('fault/tcp-reset', 'reset {connections}', { connections: describeConnections(action, nameOf) }),
+  flag: ([action], nameOf) =>
+    faultLabel(
+      msg('fault/tcp-reset', 'reset {connections}', { connections: describeConnections(action, nameOf) }),
+      msg('fault/tcp-reset-short', 'reset'),
+    ),
+  shrink: (action) => fewerEnds(action),
+  line: connectionLine('resetConnections'),
+  verbs: {
+    resetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
+      return this.inject({ kind: 'tcpReset', from, to, ...(nth === undefined ? {} : { nth }) });
+    },
+  },
+});
+
+const tcpBlackhole = fault('tcpBlackhole', connectionFields)({
+  does: 'silently drops all segments of the open TCP connections that it selects like `tcpReset`, until `release` or `heal`. New connections work',
+  permits: (world, action) => chosenConnections(world, action).length > 0,
+  apply(world, action) {
+    for (const socket of chosenConnections(world, action)) world.tcp.blackhole(socket);
+  },
+  describe: (action, nameOf) =>
+    msg('fault/tcp-blackhole', 'blackhole {connections}', { connections: describeConnections(action, nameOf) }),
+  flag: ([action], nameOf) =>
+    faultLabel(
+      msg('fault/tcp-blackhole', 'blackhole {connections}', { connections: describeConnections(action, nameOf) }),
+      msg('fault/tcp-blackhole-short', 'blackhole'),
+    ),
+  shrink: (action) => fewerEnds(action),
+  line: connectionLine('blackholeConnections'),
+  verbs: {
+    blackholeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
+      return this.inject({ kind: 'tcpBlackhole', from, to, ...(nth === undefined ? {} : { nth }) });
+    },
+  },
+});
+
+// --- Faults that set a mode on some machines
+
+interface ModeChange<Mode> {
+  readonly machines: readonly number[];
+  readonly mode: Mode;
+}
+
+function setMode<Mode extends string>(modes: Map<number, Mode>, { machines, mode }: ModeChange<Mode>): void {
+  for (const machine of machines) {
+    if (mode === 'normal') modes.delete(machine);
+    else modes.set(machine, mode);
+  }
+}
+
+function restoreModes<Kind>(kind: Kind, modes: ReadonlyMap<number, unknown>) {
+  const machines = [...modes.keys()].sort((a, b) => a - b);
+  return machines.length === 0 ? [] : [{ kind, machines, mode: 'normal' } as const];
+}
+
+function fewerMachines<Action extends ModeChange<string>>(action: Action): Action[] {
+  const { machines, mode } = action;
+  if (machines.length < 2 || mode === 'normal') return [];
+  return machines.map((left) => ({ ...action, machines: machines.filter((each) => each !== left) }));
+}
+
+const segmentationDescriptions: Record<Segmentation, (machines: string[]) => StructuredMessage> = {
+  normal: (machines) => msg('fault/reads-normal', 'TCP reads of {machines} are normal again', { machines }),
+  split: (machines) => msg('fault/reads-split', 'split the TCP reads of {machines} at any byte', { machines }),
+  coalesce: (machines) =>
+    msg('fault/reads-coalesce', 'coalesce several writes into one TCP read of {machines}', { machines }),
+};
+
+const segmentationLabels: Record<Segmentation, StructuredMessage> = {
+  normal: msg('fault/reads-normal-short', 'normal reads'),
+  split: msg('fault/reads-split-short', 'split reads'),
+  coalesce: msg('fault/reads-coalesce-short', 'coalesced reads'),
+};
+
+const tcpSegmentation = fault('tcpSegmentation', {
+  machines: endpointList,
+  mode: z.enum(['normal', 'split', 'coalesce']),
+})({
+  does: "changes how these machines' TCP reads divide the byte stream. With `split`, a read may end at any byte. With `coalesce`, the reader wakes up 40 to 200 ms late and gets everything that has arrived. `normal` ends the fault",
+  apply: ({ tcp }, action) => setMode(tcp.segmentation, action),
+  restores: ({ tcp }) => restoreModes('tcpSegmentation' as const, tcp.segmentation),
+  describe: ({ machines, mode }, nameOf) => segmentationDescriptions[mode](machines.map(nameOf)),
+  flag: ([{ machines, mode }], nameOf) =>
+    faultLabel(segmentationDescriptions[mode](machines.map(nameOf)), segmentationLabels[mode]),
+  repairs: ({ mode }) => mode === 'normal',
+  shrink: (action) => fewerMachines(action),
+  line: ({ machines, mode }, literal) => `segmentation(${literal(machines)}, ${literal(mode)})`,
+  verbs: {
+    segmentation(this: VerbHost, machines: MachineList, mode: Segmentation): void {
+      this.inject({ kind: 'tcpSegmentation', machines, mode });
+    },
+  },
+});
+
+const dnsDescriptions: Record<DnsMode, (machines: string[]) => StructuredMessage> = {
+  normal: (machines) => msg('fault/dns-normal', 'DNS lookups of {machines} are normal again', { machines }),
+  slow: (machines) => msg('fault/dns-slow', 'DNS lookups of {machines} take up to 5 s', { machines }),
+  fail: (machines) => msg('fault/dns-fail', 'DNS lookups of {machines} fail with EAI_AGAIN', { machines }),
+  stale: (machines) => msg('fault/dns-stale', 'DNS lookups of {machines} return a stale address first', { machines }),
+};
+
+const dnsLabels: Record<DnsMode, StructuredMessage> = {
+  normal: msg('fault/dns-normal-short', 'normal DNS'),
+  slow: msg('fault/dns-slow-short', 'slow DNS'),
+  fail: msg('fault/dns-fail-short', 'DNS fails'),
+  stale: msg('fault/dns-stale-short', 'stale DNS'),
+};
+
+const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow', 'fail', 'stale']) })({
+  does: "changes these machines' DNS lookups. With `slow` they take up to 5 s, with `fail` they fail with EAI_AGAIN, and with `stale` the first address is one where nothing responds. `normal` ends the fault",
+  apply: ({ resolver }, action) => setMode(resolver.modes, action),
+  restores: ({ resolver }) => restoreModes('dns' as const, resolver.modes),
+  describe: ({ machines, mode }, nameOf) => dnsDescriptions[mode](machines.map(nameOf)),
+  flag: ([{ machines, mode }], nameOf) => faultLabel(dnsDescriptions[mode](machines.map(nameOf)), dnsLabels[mode]),
+  repairs: ({ mode }) => mode === 'normal',
+  shrink: (action) => fewerMachines(action),
+  line: ({ machines, mode }, literal) => `dns(${literal(machines)}, ${literal(mode)})`,
+  verbs: {
+    dns(this: VerbHost, machines: MachineList, mode: DnsMode): void {
+      this.inject({ kind: 'dns', machines, mode });
+    },
+  },
+});
+
+export const tcpFaults = [tcpReset, tcpBlackhole, tcpSegmentation, dns] as const;

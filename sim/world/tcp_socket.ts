@@ -1,0 +1,531 @@
+/**
+ * One end of a TCP connection, in the kernel of its machine. Its methods are the system calls of a
+ * non-blocking socket, with Linux's results (tcp(7), socket(7), RFC 9293). Bytes arrive once and in order, or
+ * the connection ends.
+ *
+ *     connecting --> established --> over        by a reset, a timeout or a power loss, or once the process
+ *          \------------------------^            has released the socket and its last segment has arrived
+ *
+ * After a loss, the sender retransmits its oldest lost segment with exponential backoff, and sends nothing
+ * else until that one arrives. A reset is never retransmitted. So an end that sends nothing may never learn
+ * that its peer is gone: the connection is half-open.
+ */
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { RandomStream } from './random.ts';
+import type { TcpAddress, TcpNetwork, TcpPath, TcpSegment, TcpSockets } from './tcp.ts';
+
+/** Why a connection failed. */
+export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
+
+/** When an idle connection is probed: TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT in tcp(7). */
+export interface KeepAlive {
+  /** How long the connection is idle before the first probe. */
+  readonly idleSeconds: number;
+  /** The time between probes that get no response. */
+  readonly intervalSeconds: number;
+  /** After this many such probes, the connection fails with ETIMEDOUT. */
+  readonly probes: number;
+}
+
+/** Linux's defaults for a socket that only enables SO_KEEPALIVE. */
+export const defaultKeepAlive: KeepAlive = { idleSeconds: 7200, intervalSeconds: 75, probes: 9 };
+
+/** The most bytes that the send buffer and the peer's receive buffer hold together. */
+export const tcpBufferBytes = 1024 * 1024;
+const segmentBytesMax = 64 * 1024;
+const noBytes = new Uint8Array(0);
+/** How long it takes to wake a process for a socket whose peer is on the same machine. */
+const loopbackNs = 50_000;
+/** A missing host is given up after three ARP requests, one second apart (arp(7)). */
+const unreachableNs = 3 * nsPerSecond;
+/** tcp_syn_retries, tcp_retries2 and tcp_orphan_retries. */
+const retriesMax = { connect: 6, data: 15, released: 8 };
+const retryNsMin = 200 * nsPerMs;
+const retryNsMax = 120 * nsPerSecond;
+
+/** One end of a connection. `TcpStream` adds a write queue and callbacks to it. */
+export class TcpSocket {
+  /** The address of this end. */
+  readonly local: TcpAddress;
+  /** The address of the peer. */
+  readonly remote: TcpAddress;
+  /** @internal */
+  path: TcpPath = { isBlackholed: false };
+  /**
+   * When the next retransmission is due, or 0 if nothing was lost.
+   * @internal
+   */
+  retransmitNs = 0;
+  private readonly tcp: TcpNetwork;
+  private readonly sockets: TcpSockets;
+  private readonly protocols: readonly string[] | null;
+  private peer: TcpSocket | null = null;
+  private state: 'connecting' | 'established' | 'over' = 'connecting';
+  /** Whether the process has closed the socket. The kernel still sends what was written. */
+  private isReleased = false;
+  /** The error that the next call reports (SO_ERROR). */
+  private error: TcpErrorCode | null = null;
+  private onReady: (() => void) | null = null;
+  private isWaking = false;
+  /** The trace event of the last thing that happened to the socket. */
+  private lastEvent = -1;
+
+  private sentCount = 0;
+  private inFlightCount = 0;
+  /** The segments that were lost or are waiting behind a lost one. */
+  private unsent: TcpSegment[] = [];
+  private retries = 0;
+  /** The bytes that were written and that the peer has not read. */
+  private bufferedBytes = 0;
+  private isBlocked = false;
+  private isShutDown = false;
+
+  private receivedCount = 0;
+  private readonly outOfOrder = new Map<number, TcpSegment>();
+  private unread: Uint8Array[] = [];
+  private hasPeerEnded = false;
+  /** The trace event of a reset that overtook data, and that takes effect after that data. */
+  private earlyReset: number | null = null;
+
+  private keepAlive: KeepAlive | null = null;
+  private lastHeardNs = 0;
+
+  /** @internal */
+  constructor(
+    tcp: TcpNetwork,
+    sockets: TcpSockets,
+    local: TcpAddress,
+    remote: TcpAddress,
+    protocols: readonly string[] | null,
+  ) {
+    this.tcp = tcp;
+    this.sockets = sockets;
+    this.local = local;
+    this.remote = remote;
+    this.protocols = protocols;
+    sockets.open.add(this);
+    tcp.live.add(this);
+  }
+
+  /** The ALPN protocols that the peer offers, or null. */
+  get peerProtocols(): readonly string[] | null {
+    return this.peer?.protocols ?? null;
+  }
+
+  // --- System calls
+
+  /** Whether the handshake is still in progress. Afterwards, `takeError` tells whether it failed. */
+  get isConnecting(): boolean {
+    return this.state === 'connecting';
+  }
+
+  /** Whether the handshake has succeeded, and this end knows of no failure since. */
+  get isEstablished(): boolean {
+    return this.state === 'established';
+  }
+
+  /** Whether `read` would return something other than EAGAIN. */
+  get isReadable(): boolean {
+    return this.unread.length > 0 || this.hasPeerEnded || this.state === 'over';
+  }
+
+  /** The number of bytes that `write` would accept now. */
+  get writableBytes(): number {
+    return this.state === 'established' && !this.isShutDown ? tcpBufferBytes - this.bufferedBytes : 0;
+  }
+
+  /**
+   * Sets the function that is called, in an event of its own, when the handshake ends, when there is something
+   * to read, when a blocked writer can continue, and when the connection fails. It is also called after a
+   * `read` that leaves something to read. Like epoll(7), it may be called when nothing has changed.
+   */
+  watch(onReady: () => void): void {
+    this.onReady = onReady;
+    if (this.isReadable) this.wake();
+  }
+
+  /** Returns and clears the pending error. */
+  takeError(): TcpErrorCode | null {
+    const { error } = this;
+    this.error = null;
+    return error;
+  }
+
+  /**
+   * Returns up to `bytesMax` received bytes (default 64 KiB), null at the end of the stream, or an error. Bytes
+   * that arrived before an error are returned first.
+   */
+  read(bytesMax = segmentBytesMax): Uint8Array | null | TcpErrorCode | 'EAGAIN' {
+    if (!this.isReadable) return 'EAGAIN';
+    if (this.unread.length === 0) return this.hasPeerEnded ? null : this.takeError();
+    const { tcp, local, peer } = this;
+    let bytes = takeBytes(this.unread, bytesMax);
+    let delayNs = this.wakeNs;
+    if (tcp.segmentation.get(local.machine) === 'split' && bytes.length > 1) {
+      const random = tcp.readRandom(local.machine);
+      const length = drawReadLength(bytes, random);
+      if (length < bytes.length) this.unread.unshift(bytes.subarray(length));
+      bytes = bytes.slice(0, length);
+      delayNs = random.between(loopbackNs, 4 * loopbackNs);
+    }
+    if (peer !== null) peer.onPeerRead(bytes.length);
+    if (this.isReadable) this.wake(delayNs);
+    return bytes;
+  }
+
+  /**
+   * Sends a copy of as many of the bytes as the buffer has room for, and returns their number. The first call
+   * after a failure returns its error, and later ones return EPIPE.
+   */
+  write(bytes: Uint8Array): number | TcpErrorCode {
+    if (this.state === 'over' || this.isShutDown) return this.takeError() ?? 'EPIPE';
+    const count = Math.min(bytes.length, this.writableBytes);
+    this.bufferedBytes += count;
+    this.isBlocked = count < bytes.length;
+    for (let at = 0; at < count; at += segmentBytesMax)
+      this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
+    this.probeWindow();
+    return count;
+  }
+
+  /** Ends the outgoing stream. The socket still receives. */
+  shutDown(): void {
+    if (this.state !== 'established' || this.isShutDown) return;
+    this.isShutDown = true;
+    this.send('close');
+  }
+
+  /**
+   * Releases the socket. The peer gets what was written and then the end of the stream. With `reset`, or if
+   * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and lost segments stay lost.
+   */
+  close(how: 'close' | 'reset' = 'close'): void {
+    this.release(how);
+  }
+
+  /** Enables keep-alive probes, or disables them for null. They are disabled by default. */
+  setKeepAlive(keepAlive: KeepAlive | null): void {
+    const own = keepAlive && { ...keepAlive };
+    this.keepAlive = own;
+    if (own !== null && this.state === 'established') this.awaitIdle(own, own.idleSeconds * nsPerSecond, 0);
+  }
+
+  // --- What the kernel and the faults do
+
+  /** @internal */
+  release(how: 'close' | 'reset'): void {
+    this.sockets.open.delete(this);
+    this.isReleased = true;
+    this.onReady = null;
+    if (this.state === 'established' && (how === 'reset' || this.unread.length > 0)) {
+      this.sendReset(this.sockets.owner.machine.cause);
+      this.forget();
+    } else if (this.state === 'connecting') this.forget();
+    else this.shutDown();
+    this.unread = [];
+    this.forgetIfDone();
+  }
+
+  /**
+   * Ends the connection on this side, without notifying the peer.
+   * @internal
+   */
+  forget(): void {
+    this.state = 'over';
+    this.unsent = [];
+    this.retransmitNs = 0;
+    this.tcp.live.delete(this);
+    // Later, because after a power loss the machine's other sockets must be gone first.
+    const { peer } = this;
+    if (peer?.isBlocked === true) this.tcp.host.after(retryNsMin, () => peer.probeWindow());
+  }
+
+  /**
+   * Resets both ends at once, as a firewall or a load balancer can.
+   * @internal
+   */
+  resetBothEnds(cause: number): void {
+    for (const end of [this, this.peer]) end?.onReset(cause);
+  }
+
+  // --- The handshake
+
+  /** @internal */
+  startHandshake(retries = 0, cause = this.sockets.owner.machine.cause): void {
+    const { tcp, local, remote, path } = this;
+    if (remote.machine === 0) return tcp.host.after(unreachableNs, () => this.fail('EHOSTUNREACH', cause));
+    const delayNs = nsPerSecond * (1 << retries);
+    const dueNs = tcp.host.nowNs() + delayNs;
+    const onLoss = (): void => {
+      if (this.isConnecting) this.retransmitNs = Math.max(this.retransmitNs, dueNs);
+    };
+    const respond = (event: number): void => {
+      const type = tcp.listenerAt(remote, local.machine) === undefined ? 'reset' : 'accept';
+      const response = { ...this.createSegment(type, event), from: remote.machine, to: local.machine };
+      tcp.transmit(response, path, (arrival) => this.endHandshake(type, event, arrival), onLoss);
+    };
+    this.retransmitNs = 0;
+    tcp.transmit(this.createSegment('connect', cause), path, respond, onLoss);
+    if (!this.isConnecting) return;
+    tcp.host.after(delayNs, () => {
+      if (!this.isConnecting) return;
+      if (retries < retriesMax.connect) this.startHandshake(retries + 1, cause);
+      else this.fail('ETIMEDOUT', cause);
+    });
+  }
+
+  /** The server's socket is created only now, so a server never sees a handshake that the client gave up. */
+  private endHandshake(response: 'accept' | 'reset', request: number, event: number): void {
+    const { tcp, local, remote } = this;
+    // If the server has lost power since it responded, the next retransmission starts over.
+    if (!this.isConnecting || !tcp.isPowered(remote.machine)) return;
+    const binding = response === 'accept' ? tcp.listenerAt(remote, local.machine) : undefined;
+    if (binding === undefined) return this.fail('ECONNREFUSED', event);
+    const peer = new TcpSocket(tcp, binding.sockets, remote, local, binding.protocols ?? null);
+    peer.path = this.path;
+    peer.establish(this, request);
+    this.establish(peer, event);
+    const accept = (): void => {
+      if (tcp.listenerAt(remote, local.machine) === binding) binding.accept(peer);
+      else peer.release('reset');
+    };
+    binding.sockets.owner.post(accept, peer.wakeNs, request);
+    this.wake();
+  }
+
+  private establish(peer: TcpSocket, event: number): void {
+    this.peer = peer;
+    this.state = 'established';
+    this.retransmitNs = 0;
+    this.lastEvent = event;
+    this.lastHeardNs = this.tcp.host.nowNs();
+    this.setKeepAlive(this.keepAlive);
+  }
+
+  // --- Sending
+
+  private createSegment(type: TcpSegment['type'], cause: number, sequence = -1, bytes: Uint8Array = noBytes): TcpSegment {
+    return { type, from: this.local.machine, to: this.remote.machine, sequence, bytes, cause };
+  }
+
+  private send(type: 'data' | 'close', bytes: Uint8Array = noBytes): void {
+    if (this.state !== 'established') return;
+    this.enqueue(this.createSegment(type, this.sockets.owner.machine.cause, this.sentCount++, bytes));
+  }
+
+  private enqueue(segment: TcpSegment): void {
+    if (this.retries > 0) this.unsent.push(segment);
+    else this.transmit(segment);
+  }
+
+  private transmit(segment: TcpSegment, isRetransmission = false): void {
+    const peer = this.peer as TcpSocket;
+    const onArrival = (event: number): void => {
+      this.inFlightCount--;
+      const isAcknowledged = peer.receive(segment, event);
+      if (isAcknowledged) this.onAcknowledged(isRetransmission);
+      // The peer responded with a reset, which may get lost.
+      else this.onLoss(segment);
+      peer.applyEarlyReset();
+    };
+    this.inFlightCount++;
+    this.tcp.transmit(segment, this.path, onArrival, () => {
+      this.inFlightCount--;
+      this.onLoss(segment);
+      peer.applyEarlyReset();
+    });
+  }
+
+  private onAcknowledged(isRetransmission: boolean): void {
+    this.lastHeardNs = this.tcp.host.nowNs();
+    if (isRetransmission) {
+      this.retries = 0;
+      this.retransmitNs = 0;
+      for (const segment of this.unsent.splice(0)) this.transmit(segment);
+    }
+    this.forgetIfDone();
+  }
+
+  private onLoss(segment: TcpSegment): void {
+    if (this.state !== 'established') return;
+    const { host } = this.tcp;
+    const later = this.unsent.findIndex(({ sequence }) => sequence > segment.sequence);
+    this.unsent.splice(later < 0 ? this.unsent.length : later, 0, segment);
+    if (this.retransmitNs > 0) return;
+    const delayNs = Math.min(retryNsMin * (1 << this.retries), retryNsMax);
+    const dueNs = (this.retransmitNs = host.nowNs() + delayNs);
+    host.after(delayNs, () => {
+      if (this.retransmitNs !== dueNs) return;
+      this.retransmitNs = 0;
+      if (this.retries++ >= retriesMax[this.isReleased ? 'released' : 'data'])
+        return this.fail('ETIMEDOUT', segment.cause);
+      this.transmit(this.unsent.shift() as TcpSegment, true);
+    });
+  }
+
+  private get hasUnacknowledged(): boolean {
+    return this.inFlightCount > 0 || this.unsent.length > 0;
+  }
+
+  /** A released socket is freed once everything that it sent has arrived. */
+  private forgetIfDone(): void {
+    if (this.isReleased && this.state === 'established' && !this.hasUnacknowledged) this.forget();
+  }
+
+  private sendReset(cause: number): void {
+    const peer = this.peer as TcpSocket;
+    this.tcp.transmit(this.createSegment('reset', cause), this.path, (event) => {
+      peer.earlyReset ??= event;
+      peer.applyEarlyReset();
+    });
+  }
+
+  private onPeerRead(count: number): void {
+    this.bufferedBytes -= count;
+    // As on Linux, a blocked writer is woken only when a third of the buffer is free.
+    if (!this.isBlocked || 3 * this.writableBytes < tcpBufferBytes) return;
+    this.isBlocked = false;
+    this.wake(loopbackNs);
+  }
+
+  /** A blocked writer probes the window, and so learns that its peer is gone. Other probes are left out. */
+  private probeWindow(): void {
+    if (this.isBlocked && this.isEstablished && this.peer?.state === 'over' && !this.hasUnacknowledged)
+      this.enqueue(this.createSegment('probe', this.lastEvent));
+  }
+
+  /** Probes the peer once the connection has been idle for long enough. `failures` probes got no response. */
+  private awaitIdle(keepAlive: KeepAlive, delayNs: number, failures: number): void {
+    const { host } = this.tcp;
+    const idleNs = keepAlive.idleSeconds * nsPerSecond;
+    host.after(delayNs, () => {
+      if (this.keepAlive !== keepAlive || this.state !== 'established' || this.isReleased) return;
+      const peer = this.peer as TcpSocket;
+      const [from, to] = [this.local.machine, this.remote.machine];
+      const isPathOpen =
+        from === to || (!this.path.isBlackholed && host.network.isOpen(from, to) && host.network.isOpen(to, from));
+      const leftNs = this.lastHeardNs + idleNs - host.nowNs();
+      if (leftNs > 0) return this.awaitIdle(keepAlive, leftNs, 0);
+      if (failures >= keepAlive.probes) return this.fail('ETIMEDOUT', this.lastEvent);
+      // A probe that would get its response is left out of the trace.
+      if (this.hasUnacknowledged || (isPathOpen && (peer.isEstablished || this.hasPeerEnded)))
+        return this.awaitIdle(keepAlive, idleNs, 0);
+      this.tcp.transmit(this.createSegment('probe', this.lastEvent), this.path, (event) => {
+        if (peer.state === 'over') peer.sendReset(event);
+      });
+      this.awaitIdle(keepAlive, keepAlive.intervalSeconds * nsPerSecond, failures + 1);
+    });
+  }
+
+  // --- Receiving
+
+  /** Returns false if the segment was rejected with a reset. */
+  private receive(segment: TcpSegment, event: number): boolean {
+    // The last step of an orderly close, which Linux acknowledges for a released socket too.
+    if (segment.type === 'close' && this.isReleased && this.peer?.hasPeerEnded === true) return true;
+    if (this.state === 'over' || (this.isReleased && segment.type === 'data')) {
+      this.forget();
+      this.sendReset(event);
+      return false;
+    }
+    const { tcp, outOfOrder } = this;
+    this.lastHeardNs = tcp.host.nowNs();
+    if (segment.sequence !== this.receivedCount) {
+      outOfOrder.set(segment.sequence, segment);
+      return true;
+    }
+    for (let next: TcpSegment | undefined = segment; next; next = outOfOrder.get(this.receivedCount)) {
+      outOfOrder.delete(this.receivedCount++);
+      if (next.type === 'data') this.unread.push(next.bytes);
+      else this.hasPeerEnded = true;
+    }
+    this.lastEvent = event;
+    const { machine } = this.local;
+    // The range of Linux's delayed acknowledgements, for which Nagle's algorithm holds back small writes.
+    if (!this.isWaking && tcp.segmentation.get(machine) === 'coalesce')
+      this.wake(tcp.readRandom(machine).between(40, 200) * nsPerMs);
+    else this.wake();
+    return true;
+  }
+
+  /** A reset counts only at the expected sequence number (RFC 5961), so it cannot overtake data in flight. */
+  private applyEarlyReset(): void {
+    if (this.earlyReset !== null && this.peer?.inFlightCount === 0) this.onReset(this.earlyReset);
+  }
+
+  /** Linux reports EPIPE if the peer had already ended its stream (`tcp_reset` in tcp_input.c). */
+  private onReset(event: number): void {
+    this.fail(this.hasPeerEnded && !this.isShutDown ? 'EPIPE' : 'ECONNRESET', event);
+  }
+
+  private fail(code: TcpErrorCode, event: number): void {
+    if (this.state === 'over') return;
+    this.error = code;
+    this.lastEvent = event;
+    this.forget();
+    this.wake();
+  }
+
+  private get wakeNs(): number {
+    return this.local.machine === this.remote.machine ? loopbackNs : 0;
+  }
+
+  /**
+   * Schedules the watcher, unless it is scheduled already or the socket was released.
+   * @internal
+   */
+  wake(delayNs = this.wakeNs): void {
+    if (this.isWaking || this.isReleased) return;
+    this.isWaking = true;
+    const notify = (): void => {
+      this.isWaking = false;
+      this.onReady?.();
+    };
+    this.sockets.owner.post(notify, delayNs, this.lastEvent);
+  }
+}
+
+/** Removes up to `bytesMax` bytes from the front of `chunks`, and returns them in an array of their own. */
+function takeBytes(chunks: Uint8Array[], bytesMax: number): Uint8Array {
+  const [first = noBytes] = chunks;
+  if (chunks.length === 1 && first.length <= bytesMax && first.byteOffset === 0) return chunks.pop() ?? first;
+  let [length, count] = [0, 0];
+  while (count < chunks.length && length < bytesMax) length += (chunks[count++] as Uint8Array).length;
+  const bytes = new Uint8Array(Math.min(length, bytesMax));
+  let at = 0;
+  for (const chunk of chunks.splice(0, count)) {
+    const part = chunk.subarray(0, bytes.length - at);
+    bytes.set(part, at);
+    at += part.length;
+    if (part.length < chunk.length) chunks.unshift(chunk.subarray(part.length));
+  }
+  return bytes;
+}
+
+const carriageReturn = 13;
+
+/**
+ * Draws how many of at least two available bytes a read returns. Any length is possible, but the ones that
+ * break careless parsers are likelier: inside a length prefix, a trailer, a UTF-8 character or a CRLF.
+ */
+function drawReadLength(bytes: Uint8Array, random: RandomStream): number {
+  const last = bytes.length - 1;
+  const anywhere = random.between(1, last);
+  switch (random.pick(['whole', 'whole', 'anywhere', 'prefix', 'trailer', 'sequence'] as const)) {
+    case 'whole':
+      return bytes.length;
+    case 'anywhere':
+      return anywhere;
+    case 'prefix':
+      return random.between(1, Math.min(last, 8));
+    case 'trailer':
+      return bytes.length - random.between(1, Math.min(last, 4));
+    case 'sequence': {
+      const continuesCharacter = (at: number): boolean => (bytes[at] as number) >> 6 === 0b10;
+      const continuesLineEnd = (at: number): boolean => bytes[at - 1] === carriageReturn;
+      const positions = Array.from({ length: last }, (_, i) => 1 + ((anywhere + i) % last));
+      const inCharacter = random.chance(3, 4) ? positions.find(continuesCharacter) : undefined;
+      return inCharacter ?? positions.find(continuesLineEnd) ?? anywhere;
+    }
+  }
+}
