@@ -20,6 +20,9 @@ const faultFamilies = [
   'pause',
   'partition',
   'network',
+  'connection',
+  'segmentation',
+  'dns',
   'slowDisk',
   'fullDisk',
   'clock',
@@ -34,6 +37,9 @@ const faultFamilies = [
  * - `stop`: SIGTERM, and SIGKILL if the process outlives its grace period.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
+ * - `connection`: a reset or a blackhole of one TCP connection.
+ * - `segmentation`: TCP reads that are split at any byte, or that join several writes.
+ * - `dns`: lookups that are slow, fail or return a stale address.
  * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
  * - `service`: the services' own fault types that define a `draw` function.
@@ -107,6 +113,8 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
     const exempted = resolveNames(nemesis, 'exempt', exempt);
     const all = resolveNames(nemesis, 'machines', machines).filter((each) => !exempted.includes(each));
     const generic = machines === undefined ? all.filter((each) => !nemesis.isExempt(each)) : all;
+    // Wait first, because some faults apply only if the programs turn out to use TCP.
+    yield* nemesis.sleep(500);
     const possible = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)]
       .filter(({ family }) => faults.includes(family))
       .map(({ family, start, appliesTo }) => ({
@@ -122,7 +130,6 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
       );
     if (possible.length === 0) return;
     const enabled = random.shuffle(possible).slice(0, random.between(1, possible.length));
-    yield* nemesis.sleep(500);
     for (;;) {
       yield* nemesis.sleepBetween(50, 1000);
       const heals = new Map<number, () => unknown>();
@@ -215,6 +222,16 @@ function serviceDisruption(own: RandomFault): Disruption {
   };
 }
 
+const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
+
+/** Injects a fault into a random one of the victim's connections, if it has any. */
+function disturbConnection(nemesis: Nemesis, victim: number, verb: 'resetConnections' | 'blackholeConnections'): boolean {
+  const peers = nemesis.tcpPeers(victim);
+  if (peers.length === 0) return false;
+  const peer = nemesis.random.pick(peers);
+  return nemesis[verb]([victim], [peer], nemesis.random.below(peers.filter((each) => each === peer).length));
+}
+
 const badLinks: readonly Partial<LinkParameters>[] = [
   { lossPer10k: 1000, duplicatePer10k: 1000, reorderPer10k: 5000 },
   { delayMinNs: 20 * nsPerMs, delayMeanNs: 150 * nsPerMs },
@@ -267,6 +284,40 @@ const disruptions: readonly Disruption[] = [
       };
       change(nemesis.random.pick(badLinks));
       return () => change({});
+    },
+  },
+  {
+    family: 'connection',
+    appliesTo: usesTcp,
+    start(nemesis, victim) {
+      disturbConnection(nemesis, victim, 'resetConnections');
+      return () => undefined;
+    },
+  },
+  {
+    family: 'connection',
+    appliesTo: usesTcp,
+    start(nemesis, victim) {
+      const isActive = disturbConnection(nemesis, victim, 'blackholeConnections');
+      return () => isActive && nemesis.heal();
+    },
+  },
+  {
+    family: 'segmentation',
+    appliesTo: usesTcp,
+    // A correct program does not notice this fault, so it may as well affect every target.
+    start(nemesis, _, targets) {
+      nemesis.segmentation(targets, nemesis.random.pick(['split', 'split', 'split', 'coalesce']));
+      return () => nemesis.segmentation(targets, 'normal');
+    },
+  },
+  {
+    family: 'dns',
+    appliesTo: (nemesis, machine) => nemesis.usesTcp && isApplication(nemesis, machine),
+    // Machines share their name server, so they lose it together.
+    start(nemesis, _, targets) {
+      nemesis.dns(targets, nemesis.random.pick(['fail', 'fail', 'slow', 'stale']));
+      return () => nemesis.dns(targets, 'normal');
     },
   },
   {

@@ -16,8 +16,10 @@ import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { CrashMode, DamageKind, DiskFaultSettings, DiskLatency } from '../world/disk/faults.ts';
+import type { Resolver } from '../world/dns.ts';
 import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
 import type { RandomStream } from '../world/random.ts';
+import type { TcpNetwork } from '../world/tcp.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
 
 /** The record that defines a fault type. */
@@ -187,6 +189,8 @@ export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults):
 export interface FaultWorld {
   readonly nowNs: number;
   readonly network: VirtualNetwork;
+  readonly tcp: TcpNetwork;
+  readonly resolver: Resolver;
   /** The parameters of every link while no fault is active. */
   readonly usualLinks: LinkParameters;
   /** The numbers of all network endpoints. */

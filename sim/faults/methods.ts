@@ -1,5 +1,7 @@
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { CrashMode, DiskFaultSettings } from '../world/disk/faults.ts';
+import type { DnsMode } from '../world/dns.ts';
+import type { Segmentation } from '../world/tcp.ts';
 import type { BitRotOptions } from './disk.ts';
 import type { MachineList, MachineRef } from './fields.ts';
 import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
@@ -47,9 +49,9 @@ export interface FaultMethods {
   hold(from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void;
   /** Delivers the messages that are held from `from` to `to`. The links keep holding new messages. */
   letThrough(from: MachineList, to: MachineList, choice?: LetThroughChoice): void;
-  /** Ends partitions and holds on these links, and delivers the held messages. */
+  /** Ends partitions, holds and blackholes on these links, and delivers the held messages. */
   release(from: MachineList, to: MachineList): void;
-  /** Ends all partitions and holds, and delivers the held messages. */
+  /** Ends all partitions, holds and blackholes, and delivers the held messages. */
   heal(): void;
   /**
    * Changes the parameters of every link from now on. An omitted parameter returns to its value in the
@@ -65,6 +67,20 @@ export interface FaultMethods {
   link(from: MachineList, to: MachineList, change: LinkChange): void;
   /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
   clog(from: MachineList, to: MachineList, forMs: number): void;
+  /**
+   * Resets the open TCP connections between these machines, whichever side opened them. `nth` selects one,
+   * counting from 0 for the oldest and wrapping around. Returns false if there is none.
+   */
+  resetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
+   * Silently drops all segments of the connections that `resetConnections` would select, until `release` or
+   * `heal`. New connections work. Returns false if there is none.
+   */
+  blackholeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /** Splits or coalesces these machines' TCP reads, until the mode is set to 'normal'. */
+  segmentation(machines: MachineList, mode: Segmentation): void;
+  /** Makes these machines' DNS lookups slow, failing or stale, until the mode is set to 'normal'. */
+  dns(machines: MachineList, mode: DnsMode): void;
   /**
    * Makes the machine's clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The limit is
    * 500,000 either way. 0 ends the drift.

@@ -65,7 +65,7 @@ export interface RandomFault {
 }
 
 /** What a nemesis needs from its run. */
-export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
+export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks' | 'tcp'> {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
   /** The groups by their names in `machines`, in boot order. */
@@ -237,6 +237,26 @@ export class Nemesis implements VerbHost {
   /** Whether the machine's service is exempt from generic faults by default, as a stub is. */
   isExempt(machine: MachineRef): boolean {
     return this.host.isExempt(this.machine(machine));
+  }
+
+  /**
+   * Whether any process of the run has listened on a TCP port so far.
+   * @internal
+   */
+  get usesTcp(): boolean {
+    return this.host.tcp.everBound.size > 0;
+  }
+
+  /**
+   * Returns the machine or client at the other end of each open TCP connection of a machine, oldest first. Its
+   * connections to itself are left out.
+   */
+  tcpPeers(machine: MachineRef): number[] {
+    const own = this.machine(machine);
+    const all = this.host.lanes.map(({ id }) => id);
+    return this.host.tcp
+      .connectionsBetween([own], all)
+      .map(({ local, remote }) => (local.machine === own ? remote : local).machine);
   }
 
   /** Returns a read-only view of the machine's disk. */

@@ -325,8 +325,11 @@ const letThrough = fault('letThrough', {
 });
 
 const release = fault('release', { from: endpointList, to: endpointList })({
-  does: 'ends partitions and holds on the given links, and delivers the held messages',
-  apply: (world, action) => eachLink(action, (from, to) => releaseAll(world.network.heal(from, to))),
+  does: 'ends partitions, holds and blackholes on the given links, and delivers the held messages',
+  apply({ network, tcp }, action) {
+    tcp.endBlackholes(tcp.connectionsBetween(action.from, action.to).map(({ path }) => path));
+    eachLink(action, (from, to) => releaseAll(network.heal(from, to)));
+  },
   describe: (action, nameOf) =>
     msg('fault/release', 'heal the links {links}', { links: describeLinks(action, nameOf) }),
   flag: (actions, nameOf) =>
@@ -345,11 +348,12 @@ const heal = fault(
   'heal',
   {},
 )({
-  does: 'ends partitions and holds on all links, and delivers the held messages',
+  does: 'ends partitions, holds and blackholes on all links, and delivers the held messages',
   apply(world) {
+    world.tcp.endBlackholes();
     for (const [from, to] of world.network.disturbed()) releaseAll(world.network.heal(from, to));
   },
-  restores: ({ network }) => (network.disturbed().length > 0 ? [{ kind: 'heal' }] : []),
+  restores: ({ network, tcp }) => (network.disturbed().length + tcp.blackholes.size > 0 ? [{ kind: 'heal' }] : []),
   describe: () => msg('fault/heal', 'heal every link'),
   flag: () => faultLabel(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,

@@ -10,6 +10,7 @@ import { type AnyAction, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
 import { networkFaults } from './network.ts';
 import { endFaults, lifeFaults } from './process.ts';
+import { tcpFaults } from './tcp.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
@@ -34,6 +35,7 @@ const goal = fault('goal', { goal: z.string() })({
 export const genericFaults = [
   ...lifeFaults,
   ...networkFaults,
+  ...tcpFaults,
   ...endFaults,
   ...clockFaults,
   ...diskFaultRecords,

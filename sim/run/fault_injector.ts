@@ -8,6 +8,8 @@
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
+import type { Resolver } from '../world/dns.ts';
+import type { TcpNetwork } from '../world/tcp.ts';
 import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
 import type { AnyAction, AnyFaultType, DiskPolicy, FaultWorld } from '../faults/fault.ts';
 import { referencesIn } from '../faults/fields.ts';
@@ -16,6 +18,7 @@ import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../
 import { FaultRegistry } from '../faults/registry.ts';
 import { VirtualMachine } from './machine.ts';
 import { type NodeStatus, ProcessMachine } from './process.ts';
+import { tcpOf } from './tcp_bridge.ts';
 import type { MachineGroup, World } from './world.ts';
 
 /** How a service's instance takes part in fault injection. The generic faults need none of this. */
@@ -63,6 +66,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly lanes: readonly Lane[];
   readonly endpoints: readonly number[];
   readonly network: VirtualNetwork;
+  readonly tcp: TcpNetwork;
+  readonly resolver: Resolver;
   readonly usualLinks: LinkParameters;
   /**
    * While true, scheduled faults are dropped. It is true until the workload's setup, if there is one, has
@@ -77,6 +82,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     this.lanes = world.lanes;
     this.endpoints = world.lanes.slice(1).map(({ id }) => id);
     this.network = world.network;
+    this.tcp = tcpOf(world);
+    this.resolver = world.resolver;
     this.usualLinks = world.links;
   }
 

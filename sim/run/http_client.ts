@@ -1,6 +1,7 @@
 /** The workload's HTTP/1.1 client, on the world's TCP. Each request has a connection of its own. */
 import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { UsageError } from '../base/input.ts';
+import { TcpStream } from '../world/tcp_stream.ts';
 import type { ProcessHost } from './process.ts';
 
 /** An HTTP request, as recorded in the history. */
@@ -51,24 +52,16 @@ export function sendHttp(
     '',
     body,
   ];
-  let isConnected = false;
   let received = '';
-  const socket = host.tcp.connect(
-    { machine: host.random.pick(machines), port: Number(port) },
-    {
-      onConnected() {
-        isConnected = true;
-        socket.write(toBytes(fromText(lines.join('\r\n'))));
-      },
-      onData(bytes) {
-        if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
-        received += fromBytes(bytes);
-        socket.consume(bytes.length);
-      },
-      onError: () => then(isConnected ? 'unknown' : 'refused'),
+  const stream = new TcpStream(host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) }), {
+    onData(bytes) {
+      if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
+      received += fromBytes(bytes);
     },
-  );
-  return () => socket.close();
+    onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
+  });
+  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  return () => stream.close();
 }
 
 /**

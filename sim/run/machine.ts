@@ -21,6 +21,7 @@ import {
 import { type CrashMode, defaultDiskLatency } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
 import { VirtualClock } from '../world/time.ts';
+import { tcpOf } from './tcp_bridge.ts';
 import { type Endpoint, type World, WorldEvent } from './world.ts';
 
 /** The delay between a restart and the moment the new process reads its disk. */
@@ -140,6 +141,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** Starts the process after `delayNs` of virtual time (default: 20 ms). */
   scheduleBoot(delayNs = bootDelayNs): void {
+    tcpOf(this.sharedWorld).powerOn(this.number);
     this.booting = true;
     this.incarnation++;
     const { scheduler } = this.sharedWorld;
@@ -158,6 +160,7 @@ export abstract class VirtualMachine implements Endpoint {
     trace.argument(damage.tornFiles);
     trace.argument(crashModeNames.indexOf(damage.mode));
     trace.argument(trace.string(formatCrashOutcome(damage)));
+    tcpOf(this.sharedWorld).powerOff(this.number);
     this.end(true);
   }
 

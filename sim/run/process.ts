@@ -125,7 +125,7 @@ export class ProcessHost {
   readonly machine: VirtualMachine;
   /** The machine's host name. */
   readonly name: string;
-  /** Its sockets. Resolve host names with `world.dns`. */
+  /** Its sockets. Resolve host names with `world.resolver`. */
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
   readonly files: FileSystem;

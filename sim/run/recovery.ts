@@ -16,9 +16,14 @@ import type { World } from './world.ts';
 
 const deadlineMsMin = 30_000;
 
-/** Runs the world until TCP has retransmitted every segment that is waiting for its timer now. */
-export function awaitRetransmissions(world: World): void {
-  const dueNs = tcpOf(world).lastRetransmissionNs;
+/**
+ * Runs the world until TCP has retransmitted every segment that is waiting for its timer now, and until the
+ * slow DNS lookups have completed. It does not wait for keep-alive probes, because a program chooses their
+ * delay, like that of its own timers.
+ */
+export function awaitNetwork(world: World): void {
+  let dueNs = world.resolver.slowUntilNs;
+  for (const socket of tcpOf(world).live) dueNs = Math.max(dueNs, socket.retransmitNs);
   if (dueNs > world.scheduler.nowNs) world.run(dueNs);
 }
 

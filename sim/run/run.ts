@@ -47,7 +47,7 @@ import {
   withEvidence,
 } from './properties.ts';
 import { Reads } from './reads.ts';
-import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
+import { awaitNetwork, livenessDeadlineMs } from './recovery.ts';
 import { reloaderOf } from './reload.ts';
 import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
@@ -397,7 +397,7 @@ export class Run {
     // A process that is still handling SIGTERM can only be restarted once it has exited.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating));
     machines.forEach(restart);
-    awaitRetransmissions(this.world);
+    awaitNetwork(this.world);
   }
 
   private waitFor(condition: () => boolean): void {

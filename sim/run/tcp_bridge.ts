@@ -17,6 +17,7 @@ function createTcp(world: World): TcpNetwork {
   const { network, scheduler, trace, counts } = world;
   return new TcpNetwork({
     network,
+    random: world.random,
     nowNs: () => scheduler.nowNs,
     after: (delayNs, task) => world.after(delayNs, task),
     onSend({ from, to, type, bytes, cause }) {

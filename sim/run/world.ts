@@ -20,7 +20,7 @@ import {
   type ViolationContext,
   violationKey,
 } from '../trace/violation.ts';
-import type { Dns } from '../world/dns.ts';
+import { type Dns, Resolver } from '../world/dns.ts';
 import { type LinkParameters, VirtualNetwork } from '../world/network.ts';
 import { RandomStream } from '../world/random.ts';
 import { type Script, ScriptRunner, wakeDelayNs } from '../world/script.ts';
@@ -91,6 +91,8 @@ export class World implements Topology {
   readonly lanes: readonly Lane[];
   /** Resolves the names of machines and groups. */
   readonly dns: Dns;
+  /** Resolves names as a program does, subject to DNS faults. */
+  readonly resolver: Resolver;
   /** @internal */
   readonly sizes: Topology['sizes'];
   /** The run's root random stream. Use `fork` to derive a stream of your own. */
@@ -168,6 +170,7 @@ export class World implements Topology {
     this.sizes = sizes;
     this.links = links;
     this.random = rootStream(seed);
+    this.resolver = new Resolver(dns, this.random, () => this.scheduler.nowNs);
     this.bootRandom = this.random.fork('boot');
     this.network = new VirtualNetwork(lanes.length - 1, links, this.random, (endpoint) =>
       this.nameOf(endpoint),

@@ -133,6 +133,7 @@ export const dropReasons = [
   'corrupt',
   'restarted',
   'reset',
+  'blackhole',
 ] as const satisfies readonly DropReason[];
 
 export const statusNames = ['ok', 'fail', 'unknown'] as const;

@@ -80,7 +80,7 @@ function includesTraffic(set: TrafficSet, trafficClass: number): boolean {
 
 /** Why a message does not arrive. */
 export type DropReason =
-  'loss' | 'partition' | 'targetDown' | 'queueFull' | 'corrupt' | 'restarted' | 'reset';
+  'loss' | 'partition' | 'targetDown' | 'queueFull' | 'corrupt' | 'restarted' | 'reset' | 'blackhole';
 
 /**
  * The outcome of sending one message. Times are absolute, and -1 means never. A message with the fate `hold`

@@ -49,6 +49,8 @@ export class TcpSocket {
   readonly local: TcpAddress;
   /** The address of the peer. */
   readonly remote: TcpAddress;
+  /** Whether the socket came from a listener. */
+  isAccepted = false;
   /** @internal */
   path: TcpPath = { isBlackholed: false };
   /**
@@ -283,6 +285,7 @@ export class TcpSocket {
     if (binding === undefined) return this.fail('ECONNREFUSED', event);
     const peer = new TcpSocket(tcp, binding.sockets, remote, local, binding.protocols ?? null);
     peer.path = this.path;
+    peer.isAccepted = true;
     peer.establish(this, request);
     this.establish(peer, event);
     const accept = (): void => {
@@ -511,6 +514,10 @@ const carriageReturn = 13;
 function drawReadLength(bytes: Uint8Array, random: RandomStream): number {
   const last = bytes.length - 1;
   const anywhere = random.between(1, last);
+  const find = (matches: (at: number) => boolean): number | undefined => {
+    for (let i = anywhere; i < anywhere + last; i++) if (matches(1 + (i % last))) return 1 + (i % last);
+    return undefined;
+  };
   switch (random.pick(['whole', 'whole', 'anywhere', 'prefix', 'trailer', 'sequence'] as const)) {
     case 'whole':
       return bytes.length;
@@ -523,9 +530,8 @@ function drawReadLength(bytes: Uint8Array, random: RandomStream): number {
     case 'sequence': {
       const continuesCharacter = (at: number): boolean => (bytes[at] as number) >> 6 === 0b10;
       const continuesLineEnd = (at: number): boolean => bytes[at - 1] === carriageReturn;
-      const positions = Array.from({ length: last }, (_, i) => 1 + ((anywhere + i) % last));
-      const inCharacter = random.chance(3, 4) ? positions.find(continuesCharacter) : undefined;
-      return inCharacter ?? positions.find(continuesLineEnd) ?? anywhere;
+      const inCharacter = random.chance(3, 4) ? find(continuesCharacter) : undefined;
+      return inCharacter ?? find(continuesLineEnd) ?? anywhere;
     }
   }
 }

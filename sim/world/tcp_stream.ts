@@ -18,7 +18,7 @@ export interface TcpHandler {
   onDrain?(): void;
   /** Called when a system call fails. The connection is over, and the handler should close the stream. */
   onError(code: TcpErrorCode, syscall: 'connect' | 'read' | 'write'): void;
-  /** Called once if the connection has failed while nothing reads or writes it. */
+  /** Called if the connection has failed while nothing reads or writes it. */
   onBroken?(): void;
 }
 
@@ -43,9 +43,9 @@ export class TcpStream {
     socket.watch(() => this.onReady());
   }
 
-  /** The number of written bytes that the kernel has not taken yet. */
-  get queuedBytes(): number {
-    return this.queue.reduce((sum, { length }) => sum + length, 0);
+  /** Whether the kernel has taken all writes. Otherwise `onDrain` or `onError` follows. */
+  get isDrained(): boolean {
+    return this.queue.length === 0 && this.writeError === null;
   }
 
   /** Sends the bytes, which must not change afterwards. A failure is reported to `onError`. */

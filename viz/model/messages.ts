@@ -362,6 +362,7 @@ const reasonLabels: Readonly<Record<string, string>> = {
   corrupt: translatable('it was corrupted in transit'),
   restarted: translatable('the receiver had restarted'),
   reset: translatable('its connection was reset'),
+  blackhole: translatable('its connection was blackholed'),
 };
 
 const isOwn = (type: number): boolean => type >= customMessageTypes.first;

@@ -134,19 +134,13 @@ export {
   type FileAttributes,
   type OpenOptions,
 } from '../../world/disk/filesystem.ts';
-export type { Dns } from '../../world/dns.ts';
+export type { Dns, DnsMode, Lookup, Resolver } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
 export type { RandomStream } from '../../world/random.ts';
 export { type CallRules, type Script, script, sleep, until, type ScriptWait } from '../../world/script.ts';
-export type {
-  TcpAddress,
-  TcpHandler,
-  TcpListener,
-  TcpSocket,
-  TcpSockets,
-  TcpErrorCode,
-  ListenOptions,
-} from '../../world/tcp.ts';
+export type { KeepAlive, TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
+export { type TcpHandler, TcpStream } from '../../world/tcp_stream.ts';
+export type { ListenOptions, Segmentation, TcpAddress, TcpListener, TcpSockets } from '../../world/tcp.ts';
 
 /** The machines of a scenario that names none. */
 export type DefaultMachines = { readonly etcd: EtcdService };

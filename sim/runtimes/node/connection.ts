@@ -2,9 +2,10 @@
  * A simulated TCP socket, as seen from the worker thread that runs Node programs. A process's writes are
  * buffered, and are normally sent together when it has finished handling the current event.
  */
-import { type TcpAddress, type TcpErrorCode, tcpWindowBytes } from '../../world/tcp.ts';
+import type { TcpAddress } from '../../world/tcp.ts';
+import { defaultKeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../world/tcp_socket.ts';
 import type { NodeProcess } from './process.ts';
-import type { SocketEvent, SocketInfo } from './system_calls.ts';
+import type { SocketEvent, SocketInfo } from './net/system_calls.ts';
 
 /**
  * Receives a connection's events. Each is delivered in a separate turn (event loop run) of the owning
@@ -14,7 +15,7 @@ export interface ConnectionOwner {
   onConnected(): void;
   /** Called with received bytes, or with null at the end of the stream. */
   onData(bytes: Buffer | null): void;
-  onError(code: TcpErrorCode): void;
+  onError(code: TcpErrorCode, syscall: string): void;
 }
 
 /** One end of a TCP connection. */
@@ -25,12 +26,13 @@ export class Connection {
   private readonly process: NodeProcess;
   private readonly id: number;
   private readonly subscription: number;
-  private readonly unsent: Buffer[] = [];
+  private onDrain: (() => void) | null = null;
+  private isReading = true;
   /**
    * A lower bound on the free space in the TCP send window. The exact value is fetched from the simulation's
    * thread only when this bound drops below 0.
    */
-  private windowBytes = tcpWindowBytes;
+  private windowBytes = tcpBufferBytes;
 
   constructor(
     process: NodeProcess,
@@ -42,10 +44,13 @@ export class Connection {
     this.local = local;
     this.remote = remote;
     this.peerProtocols = peerProtocols;
-    const subscription = process.register((...[type, value]: SocketEvent) => {
+    const subscription = process.register((...event: SocketEvent) => {
+      const [type, value] = event;
       if (type === 'data')
         return owner.onData(value && Buffer.from(value.buffer, value.byteOffset, value.length));
-      if (type === 'error') return owner.onError(value);
+      if (type === 'error') return owner.onError(value, event[2]);
+      if (type === 'drain') return this.onDrain?.();
+      if (type !== 'connected') return;
       this.peerProtocols = value;
       owner.onConnected();
     });
@@ -53,40 +58,35 @@ export class Connection {
     process.system.send.subscribe(id, subscription);
   }
 
-  /** Sends the bytes, and calls `then` as soon as the send window has room for more. */
+  /** Sends the bytes, and calls `then` once the kernel has taken them all. */
   write(bytes: Buffer, then: () => void): void {
     const { process, id } = this;
-    if (this.unsent.push(bytes) === 1) process.onIdle.push(() => this.flush());
+    // Send a copy, because posting a small Buffer to another thread would clone the whole memory pool that it
+    // was allocated from.
+    process.system.send.write(id, new Uint8Array(bytes));
     this.windowBytes -= bytes.length;
-    if (this.windowBytes < 0 && !process.isOver) {
-      this.flush();
-      this.windowBytes = process.system.call.windowBytes(id);
-    }
+    if (this.windowBytes < 0 && !process.isOver) this.windowBytes = process.system.call.writableBytes(id);
     if (this.windowBytes >= 0) then();
-    else process.system.send.whenWritable(id, process.registerOnce(then));
+    else this.onDrain = then;
   }
 
-  /** Reports that the program has read this many bytes, which frees that much of the peer's send window. */
-  consume(count: number): void {
-    if (count > 0) this.process.system.send.consume(this.id, count);
+  setReading(isReading: boolean): void {
+    if (isReading !== this.isReading) this.process.system.send.setReading(this.id, isReading);
+    this.isReading = isReading;
+  }
+
+  setKeepAlive(isEnabled: boolean, idleSeconds: number): void {
+    const keepAlive = idleSeconds > 0 ? { idleSeconds, intervalSeconds: 1, probes: 10 } : defaultKeepAlive;
+    this.process.system.send.setKeepAlive(this.id, isEnabled ? keepAlive : null);
   }
 
   /** Ends the outgoing stream. */
   shutDown(): void {
-    this.flush();
     this.process.system.send.shutDown(this.id);
   }
 
   close(how: 'close' | 'reset' = 'close'): void {
-    this.flush();
     this.process.unregister(this.subscription);
     this.process.system.send.close(this.id, how);
-  }
-
-  private flush(): void {
-    // Send a copy, because posting a small Buffer to another thread would clone the whole memory pool that it
-    // was allocated from.
-    if (this.unsent.length > 0)
-      this.process.system.send.write(this.id, new Uint8Array(Buffer.concat(this.unsent.splice(0))));
   }
 }

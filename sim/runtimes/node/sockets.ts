@@ -12,7 +12,7 @@ import { constants } from 'node:os';
 import { nextTick } from 'node:process';
 import tls from 'node:tls';
 import { promisify } from 'node:util';
-import { addressOf } from '../../world/dns.ts';
+import { addressOf, isFormerAddress } from '../../world/dns.ts';
 import type { TcpAddress } from '../../world/tcp.ts';
 import { Connection, type ConnectionOwner } from './connection.ts';
 import {
@@ -26,7 +26,7 @@ import {
   soon,
   markActivity,
 } from './process.ts';
-import type { SocketInfo } from './system_calls.ts';
+import type { SocketInfo } from './net/system_calls.ts';
 import { Timeout } from './time.ts';
 
 /** A socket, with the internals that the runtime uses. */
@@ -75,14 +75,10 @@ const loopback = '127.0.0.1';
 const isLoopback = (host: string): boolean => /^(?:localhost|127\..*|::1)$/.test(host);
 const isAnyAddress = (host: string): boolean => ['', '::', '0.0.0.0'].includes(host);
 
-/**
- * Resolves a host name to machine numbers. If the name has several machines, they are returned in random
- * order.
- */
-function machinesOf(process: NodeProcess, host: string): number[] {
-  if (process.isOver) return [];
-  if (isLoopback(host) || isAnyAddress(host)) return [process.spec.machine];
-  return process.random.shuffle(process.system.call.resolve(host));
+/** Returns the machine that has this IP address, or 0. */
+function machineOf(process: NodeProcess, address: string): number {
+  if (isLoopback(address) || isAnyAddress(address)) return process.spec.machine;
+  return process.system.call.machineAt(address);
 }
 
 function systemError(syscall: string, code: string, about: string, fields: object = {}): Error {
@@ -97,11 +93,14 @@ function notFound(process: NodeProcess, hostname: string, callSite: Error): Erro
 
 async function addressesOf(host: string): Promise<string[]> {
   const [process, callSite] = [current(), captureStack()];
-  await new Promise<void>((resolve) => process.later(resolve));
-  if (net.isIP(host) !== 0) return [host];
-  const addresses = isLoopback(host) ? [loopback] : machinesOf(process, host).map(addressOf);
-  if (addresses.length === 0) throw notFound(process, host, callSite);
-  return addresses;
+  const { delayNs, result } =
+    net.isIP(host) !== 0 || isLoopback(host)
+      ? { delayNs: 0, result: [isLoopback(host) ? loopback : host] }
+      : process.system.call.lookUp(host);
+  await new Promise<void>((resolve) => process.later(resolve, delayNs));
+  if (result === 'EAI_NONAME') throw notFound(process, host, callSite);
+  if (result === 'EAI_AGAIN') throw systemError('getaddrinfo', result, host, { hostname: host });
+  return [...result];
 }
 
 const noRecords = (name: string) => Promise.reject(systemError('query', 'ENODATA', name));
@@ -160,7 +159,6 @@ class SocketState implements ConnectionOwner, ActiveHandle {
   private readonly idleTimers = new Map<object, Timeout>();
   private readonly inContext = this.process.bound((work: Callback) => work());
   private onRefused: (code: string) => void = () => undefined;
-  private heldBytes = 0;
   private isRef = true;
 
   constructor(socket: net.Socket) {
@@ -213,20 +211,21 @@ class SocketState implements ConnectionOwner, ActiveHandle {
   /** Tries each machine that `host` resolves to, until one accepts the connection. */
   connect(host: string, port: number | string): void {
     const { process, socket } = this;
-    const [callSite, machines] = [captureStack(), machinesOf(process, host)];
-    const attempt = ([machine = 0, ...others]: readonly number[]): void => {
+    const callSite = captureStack();
+    const attempt = ([address = '', ...others]: readonly string[]): void => {
+      if (socket.destroyed) return;
+      const machine = machineOf(process, address);
+      if (isFormerAddress(address) && others.length > 0) return attempt(others);
       this.attach(process.system.call.connect({ machine, port }, this.protocols));
       this.onRefused = (code) => {
         this.end?.close();
         if (others.length > 0) return attempt(others);
-        process.system.send.unreachable(host, port, machines, locationOf(callSite));
-        const { address } = this.addressOf({ machine, port });
+        if (!isFormerAddress(address)) process.system.send.unreachable(host, port, [machine], locationOf(callSite));
         socket.destroy(systemError('connect', code, `${address}:${port}`, { address, port }));
       };
     };
     socket.connecting = true;
-    if (machines.length > 0) attempt(machines);
-    else process.later(() => socket.destroy(notFound(process, host, callSite)));
+    addressesOf(host).then(attempt, (error: Error) => socket.destroy(error));
   }
 
   addressOf(place: TcpAddress | undefined): { address?: string; family?: string; port?: TcpAddress['port'] } {
@@ -248,20 +247,18 @@ class SocketState implements ConnectionOwner, ActiveHandle {
     if (socket.destroyed) return;
     this.touch();
     socket.bytesRead += bytes?.length ?? 0;
-    this.heldBytes += bytes?.length ?? 0;
-    if (this.inContext(() => socket.push(bytes)) === true) this.read();
+    if (this.inContext(() => socket.push(bytes)) === false) this.end?.setReading(false);
     if (bytes === null) socket.read(0);
   }
 
-  onError(code: string): void {
+  onError(code: string, syscall: string): void {
     if (this.socket.destroyed) return;
     if (this.socket.connecting) this.onRefused(code);
-    else this.inContext(() => this.socket.destroy(systemError('read', code, '')));
+    else this.inContext(() => this.socket.destroy(systemError(syscall, code, '')));
   }
 
   read(): void {
-    this.end?.consume(this.heldBytes);
-    this.heldBytes = 0;
+    this.end?.setReading(true);
   }
 
   /** Calls `work` now, or once the socket has connected. Calls `fail` if it is closed. */
@@ -336,6 +333,8 @@ const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
     // Node overrides `write` on the instance once the peer has closed. Undo that for a reconnect.
     Reflect.deleteProperty(this, 'write');
     stateOf(this).connect(path ? 'localhost' : host || 'localhost', path || Number(port));
+    const { keepAlive, keepAliveInitialDelay } = normalized(args)[0] as net.TcpNetConnectOpts;
+    if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);
     return this;
   },
   setTimeout(ms: number, listener?: Callback) {
@@ -349,6 +348,10 @@ const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
   },
   unref() {
     stateOf(this).setRef(false);
+    return this;
+  },
+  setKeepAlive(isEnabled = false, delayMs = 0) {
+    stateOf(this).whenOpen((end) => end.setKeepAlive(isEnabled, Math.trunc(delayMs / 1000)), () => undefined);
     return this;
   },
   resetAndDestroy() {

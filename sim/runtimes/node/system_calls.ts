@@ -7,17 +7,11 @@ import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trac
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/filesystem.ts';
-import type {
-  ListenOptions,
-  TcpAddress,
-  TcpErrorCode,
-  TcpHandler,
-  TcpListener,
-  TcpSocket,
-} from '../../world/tcp.ts';
+import type { TcpAddress } from '../../world/tcp.ts';
 import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
+import { networkCalls } from './net/system_calls.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {
@@ -51,17 +45,6 @@ export interface Supervisor {
   outlivedGrace(handles: readonly ({ readonly what: string } & Located)[]): void;
 }
 
-/** An event on a socket, as it is sent to the process in the worker thread. */
-export type SocketEvent =
-  | readonly ['connected', peerProtocols: readonly string[] | null]
-  | readonly ['data', Uint8Array | null]
-  | readonly ['error', TcpErrorCode];
-
-/** The description of a socket that is sent to the worker thread, which refers to the socket by `id`. */
-export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerProtocols'> {
-  readonly id: number;
-}
-
 /** Everything that a process in the worker can call. */
 export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 
@@ -75,7 +58,7 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
   host.files.lower = mounts;
   return {
     ...timerCalls(process),
-    ...socketCalls(process),
+    ...networkCalls(process),
     ...fileCalls(process),
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
@@ -138,64 +121,6 @@ function timerCalls(process: RemoteProcess) {
       host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));
     },
     clearTimer: (callback: CallbackId): void => void armed.delete(callback),
-  };
-}
-
-function socketCalls(process: RemoteProcess) {
-  const { tcp, world } = process.host;
-  const sockets = new Map<number, TcpSocket>();
-  const subscribers = new Map<number, CallbackId<SocketEvent>>();
-  const listeners = new Map<TcpAddress['port'], TcpListener>();
-  let lastId = 0;
-  const register = (id: number, socket: TcpSocket): SocketInfo => {
-    sockets.set(id, socket);
-    return { id, local: socket.local, remote: socket.remote, peerProtocols: socket.peerProtocols };
-  };
-  const emit = (id: number, ...event: SocketEvent): void => {
-    const subscriber = subscribers.get(id);
-    if (subscriber !== undefined) process.invoke(subscriber, ...event);
-  };
-  const handlerOf = (id: number): TcpHandler => ({
-    onConnected: () => emit(id, 'connected', sockets.get(id)?.peerProtocols ?? null),
-    onData: (bytes) => emit(id, 'data', bytes),
-    onError: (code) => emit(id, 'error', code),
-  });
-  return {
-    resolve: (name: string): readonly number[] => world.dns.resolve(name),
-    namesOf: (address: string): string[] =>
-      world.dns.resolve(address).map((machine) => world.nameOf(machine)),
-    /** Starts listening. Returns the port, or null if it is in use. */
-    listen(
-      port: TcpAddress['port'],
-      onAccept: CallbackId<[SocketInfo]>,
-      options: ListenOptions,
-    ): TcpAddress['port'] | null {
-      const accept = (socket: TcpSocket): TcpHandler => {
-        const id = ++lastId;
-        process.invoke(onAccept, register(id, socket));
-        return handlerOf(id);
-      };
-      const listener = tcp.listen(port, accept, options);
-      if (listener !== null) listeners.set(listener.port, listener);
-      return listener?.port ?? null;
-    },
-    stopListening: (port: TcpAddress['port']): void => listeners.get(port)?.close(),
-    connect(remote: TcpAddress, protocols: readonly string[] | null): SocketInfo {
-      const id = ++lastId;
-      return register(id, tcp.connect(remote, handlerOf(id), protocols));
-    },
-    subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
-    write: (id: number, bytes: Uint8Array): void => sockets.get(id)?.write(bytes),
-    windowBytes: (id: number): number => sockets.get(id)?.windowBytes ?? 0,
-    whenWritable: (id: number, callback: CallbackId): void =>
-      sockets.get(id)?.whenWritable(() => process.invoke(callback)),
-    consume: (id: number, count: number): void => sockets.get(id)?.consume(count),
-    shutDown: (id: number): void => sockets.get(id)?.shutDown(),
-    close(id: number, how: 'close' | 'reset'): void {
-      sockets.get(id)?.close(how);
-      sockets.delete(id);
-      subscribers.delete(id);
-    },
   };
 }
 

@@ -3,24 +3,26 @@
  * at a time, so that pipelined requests get their responses in order.
  */
 import { fromBytes } from '../../../core/base/bytes.ts';
-import type { TcpHandler, TcpSocket } from '../../world/tcp.ts';
+import type { TcpSocket } from '../../world/tcp_socket.ts';
+import { TcpStream } from '../../world/tcp_stream.ts';
 import { formatResponse, parseRequest, type WireRequest, type WireResponse } from './wire.ts';
 
 /** Handles a request, and calls `respond` once, now or later. Responding with null resets the connection. */
 export type Exchange = (request: WireRequest, respond: (response: WireResponse | null) => void) => void;
 
 /** Serves HTTP/1.1 on an accepted socket. */
-export function serveConnection(socket: TcpSocket, exchange: Exchange): TcpHandler {
+export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
   let received = '';
   let state: 'reading' | 'continued' | 'responding' | 'closed' = 'reading';
   let hasClientEnded = false;
 
   const close = (how?: 'reset'): void => {
     state = 'closed';
-    socket.close(how);
+    if (how === 'reset') stream.close(how);
+    else stream.end();
   };
   const writeStatus = (status: number, isLast: boolean): void =>
-    socket.write(formatResponse({ method: 'GET', isLast }, { status, headers: {}, body: '' }));
+    stream.write(formatResponse({ method: 'GET', isLast }, { status, headers: {}, body: '' }));
 
   const proceed = (): void => {
     if (state === 'responding' || state === 'closed') return;
@@ -41,22 +43,19 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): TcpHandl
     exchange(request, (response) => {
       if (state === 'closed') return;
       if (response === null) return close('reset');
-      socket.write(formatResponse(request, response));
+      stream.write(formatResponse(request, response));
       if (request.isLast || response.headers['connection'] === 'close') return close();
       state = 'reading';
       proceed();
     });
   };
 
-  return {
+  const stream = new TcpStream(socket, {
     onData(bytes) {
       if (bytes === null) hasClientEnded = true;
-      else {
-        received += fromBytes(bytes);
-        socket.consume(bytes.length);
-      }
+      else received += fromBytes(bytes);
       proceed();
     },
     onError: () => close(),
-  };
+  });
 }

@@ -50,11 +50,15 @@ export function startEtcdGateway(process: NodeProcess): void {
   const http1 = http.createServer((request, response) => routes.handle(request, response));
   const accept = (socket: net.Socket): void => {
     socket.on('error', () => undefined);
-    socket.once('data', (first: Buffer) => {
-      socket.pause().unshift(first);
-      if (first.toString('latin1', 0, 4) === 'PRI ') grpc.accept(socket);
+    let head = Buffer.alloc(0);
+    const sniff = (bytes: Buffer): void => {
+      head = Buffer.concat([head, bytes]);
+      if (head.length < 'PRI '.length) return;
+      socket.off('data', sniff).pause().unshift(head);
+      if (head.toString('latin1', 0, 4) === 'PRI ') grpc.accept(socket);
       else http1.emit('connection', socket.resume());
-    });
+    };
+    socket.on('data', sniff);
   };
   net.createServer(accept).listen(2379);
 }
