@@ -99,7 +99,7 @@ function measureBug({ default: scenario, isExpected }, { seeds, from, rate, shri
   }
   if (!shrinks || first === undefined) return measured;
   const shrunk = shrink(first, { attempts: 200 });
-  const faults = shrunk.faultSchedule.filter(({ kind }) => !notFaults.has(kind));
+  const faults = shrunk.faultSchedule.filter(({ kind, mode }) => !notFaults.has(kind) && mode !== 'normal');
   return { ...measured, shrunkFaults: faults.length, shrunkSteps: shrunk.steps };
 }
 

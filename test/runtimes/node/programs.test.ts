@@ -151,9 +151,10 @@ describe('faults', () => {
     const outcome = (fault: (nemesis: Nemesis) => unknown) =>
       simulated(echoFiles, between(fault)).logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)]);
     expect(outcome((nemesis) => nemesis.kill('server'))).toEqual([['0123', 1]]);
+    // The reset is the response to the first retransmission after the restart at 20 s.
     expect(outcome((nemesis) => nemesis.crash('server', 'keep'))).toEqual([
-      ['ECONNRESET', 3],
-      ['0123', 3],
+      ['ECONNRESET', 26],
+      ['0123', 26],
     ]);
   });
 
@@ -170,7 +171,7 @@ describe('faults', () => {
       ),
     );
     expect(logs.map(({ text, atMs }) => `${text}@${Math.floor(atMs / 2000) * 2}`).join(' ')).toBe(
-      '0@0 1@0 2@0 3@0 4@4 5@4 6@4 7@4 8@4 9@4',
+      '0@0 1@0 2@0 3@0 456789@4',
     );
   });
 
@@ -326,10 +327,12 @@ it('a program talks over TCP to another runtime, which writes a file', () => {
     name: 'sink',
     start({ tcp, files }) {
       const descriptor = files.open('/data/received', { write: true, create: true });
-      tcp.listen(9, (socket) => ({
-        onData: (bytes) => (bytes === null ? socket.close() : files.write(descriptor, bytes)),
-        onError: () => socket.close(),
-      }));
+      tcp.listen(9, (socket) => {
+        const stream: TcpStream = new TcpStream(socket, {
+          onData: (bytes) => (bytes === null ? stream.close() : files.write(descriptor, bytes)),
+          onError: () => stream.close(),
+        });
+      });
       return {};
     },
   };

@@ -1,0 +1,89 @@
+/** The TCP and DNS faults, as Node programs see them. */
+import { expect, it } from 'vitest';
+import { httpStub, type Nemesis } from '../../sim/api/library.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { scenarioOf, simulated } from '../runtimes/node/project.ts';
+
+const server = `require('net').createServer((socket) => socket.on('error', ({ code }) => console.log('server', code))
+  .on('data', (text) => console.log('got', String(text)))).listen(7)`;
+
+/** Injects a fault at 1 s. The recovery phase heals it at 3 s. */
+function withFault(client: string, inject: (nemesis: Nemesis) => unknown) {
+  return simulated(
+    { 'server.js': server, 'client.js': client },
+    {
+      durationMs: 3000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        inject(nemesis);
+      },
+    },
+  );
+}
+
+const twoConnections = `setTimeout(() => ['a', 'b'].forEach((name, i) => setTimeout(() => {
+  const socket = require('net').connect(7, 'server').on('error', ({ code }) => console.log(name, code)).resume();
+  setTimeout(() => socket.destroyed || socket.write(name), 1500);
+}, 100 * i)), 100)`;
+
+it('a reset reaches both ends of one connection', () => {
+  const { lines } = withFault(twoConnections, (nemesis) => nemesis.resetConnections('server', 'client', 1));
+  expect(lines.toSorted()).toEqual(['b ECONNRESET', 'got a', 'server ECONNRESET']);
+});
+
+it('a blackhole delays one connection until the recovery phase', () => {
+  const { lines, logs } = withFault(twoConnections, (nemesis) => nemesis.blackholeConnections('client', 'server', 0));
+  expect(lines).toEqual(['got b', 'got a']);
+  expect(logs.map(({ atMs }) => atMs > 3000)).toEqual([false, true]);
+});
+
+it('what queued up during a pause is one read', () => {
+  const client = `const socket = require('net').connect(7, 'server'); [1100, 1500].forEach((ms) => setTimeout(() => socket.write('x'), ms))`;
+  expect(withFault(client, (nemesis) => nemesis.pause('server')).lines).toEqual(['got xx']);
+});
+
+it('reads are split until the recovery phase', () => {
+  const client = `const socket = require('net').connect(7, 'server'); setInterval(() => socket.write('hello'), 100)`;
+  const { logs } = withFault(client, (nemesis) => nemesis.segmentation('server', 'split'));
+  const seconds = logs.filter(({ text }) => text !== 'got hello').map(({ atMs }) => Math.floor(atMs / 1000));
+  expect([...new Set(seconds)]).toEqual([1, 2]);
+});
+
+const lookups = `const look = (name) => { const start = Date.now(); return require('dns').promises.lookup(name, { all: true })
+  .then((all) => all.map(({ address }) => address).join(), ({ code }) => code).then((result) => console.log(result, Date.now() - start >= 100)); };
+  setTimeout(() => look('client').then(() => look('server')), 1500); setTimeout(look, 7000, 'server')`;
+
+it.for([
+  ['slow', '10.0.0.1 true'],
+  ['fail', 'EAI_AGAIN false'],
+  ['stale', '10.1.0.1,10.0.0.1 false'],
+] as const)('DNS in the mode %s', ([mode, line]) => {
+  const { lines } = withFault(lookups, (nemesis) => nemesis.dns('client', mode));
+  expect(lines).toEqual(['10.0.0.2 false', line, '10.0.0.1 false']);
+});
+
+it('a connection to a stale address fails, and is not a wrong address', () => {
+  const client = `setTimeout(() => require('net').connect({ port: 7, host: 'server', autoSelectFamily: false })
+    .on('error', ({ code }) => console.log(code)), 1500)`;
+  const { lines, violations } = withFault(client, (nemesis) => nemesis.dns('client', 'stale'));
+  expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
+});
+
+it('the default nemesis injects each of them, a correct client survives, and the run replays', () => {
+  const app = `setInterval(() => fetch('http://api/', { signal: AbortSignal.timeout(900) })
+    .then((response) => response.text()).then(() => console.log('ok'), () => {}), 1000)`;
+  const scenario = scenarioOf({ 'app.js': app }, (program) => ({
+    machines: { api: httpStub(), app: program('app.js') },
+    nemesis: { faults: ['connection', 'segmentation', 'dns'], machines: ['api', 'app'] },
+    check: ({ logs, nowMs }) => (logs('ok').at(-1)?.atMs ?? 0) > nowMs - 2000,
+  }));
+  const missing = new Set(['tcpReset', 'tcpBlackhole', 'tcpSegmentation', 'dns']);
+  for (let seed = 1; seed <= 50 && missing.size > 0; seed++) {
+    const request = { scenario, seed: String(seed) };
+    const { faultSchedule, digest, verdict } = runScenario(request).info;
+    for (const { kind } of faultSchedule) missing.delete(kind);
+    expect(verdict.violations).toEqual([]);
+    expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
+  }
+  expect([...missing]).toEqual([]);
+});

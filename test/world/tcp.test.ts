@@ -1,0 +1,192 @@
+/** The system calls of the world's TCP, without a runtime. docs/reference/network.md has the sources. */
+import { describe, expect, it } from 'vitest';
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { tcpOf } from '../../sim/run/tcp_bridge.ts';
+import { World } from '../../sim/run/world.ts';
+import { Dns } from '../../sim/world/dns.ts';
+import { defaultLinks } from '../../sim/world/network.ts';
+import { TcpSockets } from '../../sim/world/tcp.ts';
+import { tcpBufferBytes, type TcpSocket } from '../../sim/world/tcp_socket.ts';
+
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** Returns the result of one read, with bytes as text. */
+function read(socket: TcpSocket): string | null {
+  const result = socket.read();
+  return result instanceof Uint8Array ? Buffer.from(result).toString('latin1') : result;
+}
+
+/** Connects machine 1 to machine 2. `wait` runs the world for some seconds. */
+function connected(links = defaultLinks) {
+  const lanes = [0, 1, 2].map((id) => ({ id, kind: 'machine' as const, name: `m${id}` }));
+  const world = new World('tcp', { lanes, dns: new Dns(), sizes: { machines: 2, clients: 0 } }, links);
+  const tcp = tcpOf(world);
+  const socketsOf = (number: number): TcpSockets =>
+    new TcpSockets(tcp, {
+      machine: { number, cause: -1 },
+      post: (callback, delayNs) => world.after(delayNs, callback),
+      onEnd: () => undefined,
+    });
+  const wait = (seconds = 0.1): void => world.run(world.scheduler.nowNs + seconds * nsPerSecond);
+  const accepted: TcpSocket[] = [];
+  socketsOf(2).listen(80, (socket) => accepted.push(socket));
+  const connect = (port = 80, machine = 2): TcpSocket => socketsOf(1).connect({ machine, port });
+  const client = connect();
+  while (accepted.length === 0) wait();
+  return { world, tcp, wait, connect, client, server: accepted[0] as TcpSocket };
+}
+
+describe('reads', () => {
+  it('join the writes that have arrived', () => {
+    const { wait, client, server } = connected();
+    for (const text of ['a', 'b']) {
+      client.write(bytesOf(text));
+      wait();
+    }
+    expect([read(server), read(server)]).toEqual(['ab', 'EAGAIN']);
+  });
+
+  it('end at every byte when they are split, and lose nothing', () => {
+    const { tcp, wait, client, server } = connected();
+    tcp.segmentation.set(2, 'split');
+    const text = 'abcdefghijklmnopqrst';
+    const firstLengths = new Set<number>();
+    for (let i = 0; i < 400; i++) {
+      client.write(bytesOf(text));
+      wait();
+      const parts: (string | null)[] = [];
+      while (server.isReadable) parts.push(read(server));
+      expect(parts.join('')).toBe(text);
+      firstLengths.add(parts[0]?.length ?? 0);
+    }
+    expect(firstLengths.size).toBe(text.length);
+  });
+
+  it('join writes that are 20 ms apart when they are coalesced', () => {
+    const { tcp, wait, client, server } = connected();
+    tcp.segmentation.set(2, 'coalesce');
+    const reads: (string | null)[] = [];
+    server.watch(() => reads.push(read(server)));
+    for (const text of ['a', 'b']) {
+      client.write(bytesOf(text));
+      wait(0.02);
+    }
+    wait(1);
+    expect(reads).toEqual(['ab']);
+  });
+
+  it('get every byte in order on a link that loses and reorders', () => {
+    const { wait, client, server } = connected({ ...defaultLinks, lossPer10k: 2000, reorderPer10k: 5000 });
+    const texts = Array.from({ length: 200 }, (_, i) => `${i},`);
+    for (const text of texts) {
+      client.write(bytesOf(text));
+      wait(0.01);
+    }
+    client.close();
+    wait(120);
+    expect([read(server), read(server)]).toEqual([texts.join(''), null]);
+  });
+});
+
+describe('closing', () => {
+  it('with unread data resets the connection, after the data in flight', () => {
+    const { wait, client, server } = connected({ ...defaultLinks, reorderPer10k: 10_000 });
+    client.write(bytesOf('unread'));
+    wait();
+    for (const text of 'abcdefgh') server.write(bytesOf(text));
+    server.close();
+    wait();
+    expect([read(client), read(client), read(client)]).toEqual(['abcdefgh', 'ECONNRESET', null]);
+    expect(client.write(bytesOf('x'))).toBe('EPIPE');
+  });
+
+  it('lets one more write succeed, and the next fail with EPIPE', () => {
+    const { wait, client, server } = connected();
+    server.close();
+    wait();
+    expect(client.write(bytesOf('x'))).toBe(1);
+    wait();
+    expect([client.write(bytesOf('x')), read(client)]).toEqual(['EPIPE', null]);
+  });
+
+  it('frees both ends without a reset', () => {
+    const { world, tcp, wait, client, server } = connected();
+    for (const socket of [client, server]) {
+      socket.close();
+      wait();
+    }
+    expect([tcp.live.size, world.messageTypes]).toEqual([0, ['connect', 'accept', 'close']]);
+  });
+});
+
+describe('after a power loss', () => {
+  it('a reader never finds out, and a writer does after the restart', () => {
+    const { tcp, wait, client } = connected();
+    tcp.powerOff(2);
+    tcp.powerOn(2);
+    wait(100_000);
+    expect(read(client)).toBe('EAGAIN');
+    client.write(bytesOf('x'));
+    wait();
+    expect(read(client)).toBe('ECONNRESET');
+  });
+
+  it('a writer times out after about 15 minutes', () => {
+    const { tcp, wait, client } = connected();
+    tcp.powerOff(2);
+    client.write(bytesOf('x'));
+    wait(924);
+    expect(read(client)).toBe('EAGAIN');
+    wait(1);
+    expect(read(client)).toBe('ETIMEDOUT');
+  });
+
+  it('a writer that is blocked by a full buffer finds out', () => {
+    const { tcp, wait, client } = connected();
+    expect(client.write(new Uint8Array(2 * tcpBufferBytes))).toBe(tcpBufferBytes);
+    wait();
+    tcp.powerOff(2);
+    tcp.powerOn(2);
+    wait(1);
+    expect(client.write(bytesOf('x'))).toBe('ECONNRESET');
+  });
+
+  it.for([
+    { restarts: true, seconds: 5, error: 'ECONNRESET' },
+    { restarts: false, seconds: 15, error: 'ETIMEDOUT' },
+  ])('keep-alive reports $error', ({ restarts, seconds, error }) => {
+    const { tcp, wait, client } = connected();
+    client.setKeepAlive({ idleSeconds: 5, intervalSeconds: 1, probes: 10 });
+    wait(100.5);
+    tcp.powerOff(2);
+    if (restarts) tcp.powerOn(2);
+    wait(seconds - 1);
+    expect(read(client)).toBe('EAGAIN');
+    wait(1);
+    expect(read(client)).toBe(error);
+  });
+
+  it('what a closed socket had not delivered is lost', () => {
+    const { world, tcp, wait, client, server } = connected();
+    world.network.partition(1, 2);
+    client.write(bytesOf('x'));
+    client.close();
+    tcp.powerOff(1);
+    world.network.heal(1, 2);
+    wait(10);
+    expect(read(server)).toBe('EAGAIN');
+  });
+});
+
+it('a connection attempt is refused, unreachable or times out', () => {
+  const { world, tcp, wait, connect } = connected();
+  const outcomeOf = (socket: TcpSocket) => {
+    const startNs = world.scheduler.nowNs;
+    while (socket.isConnecting) wait();
+    return [socket.takeError(), Math.floor((world.scheduler.nowNs - startNs) / (1000 * nsPerMs))];
+  };
+  expect(outcomeOf(connect(81))).toEqual(['ECONNREFUSED', 0]);
+  expect(outcomeOf(connect(80, 0))).toEqual(['EHOSTUNREACH', 3]);
+  tcp.powerOff(2);
+  expect(outcomeOf(connect())).toEqual(['ETIMEDOUT', 127]);
+});
