@@ -9,6 +9,7 @@
  *
  * Acknowledgements and window updates are not segments. The sender learns of them, and of losses, at once.
  */
+import type { BoundaryKind } from './boundaries.ts';
 import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
 import type { RandomStream } from './random.ts';
 import { TcpSocket } from './tcp_socket.ts';
@@ -52,6 +53,7 @@ export interface TcpOwner {
   readonly machine: { readonly number: number; readonly cause: number };
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
+  boundary(kind: BoundaryKind, peer: number): void;
 }
 
 /** Options of `listen`. */

@@ -11,6 +11,7 @@
  * that its peer is gone: the connection is half-open.
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { BoundaryKind } from './boundaries.ts';
 import type { RandomStream } from './random.ts';
 import type { TcpAddress, TcpNetwork, TcpPath, TcpSegment, TcpSockets } from './tcp.ts';
 
@@ -69,6 +70,7 @@ export class TcpSocket {
   private error: TcpErrorCode | null = null;
   private onReady: (() => void) | null = null;
   private isWaking = false;
+  private isNewlyConnected = false;
   /** The trace event of the last thing that happened to the socket. */
   private lastEvent = -1;
 
@@ -159,6 +161,7 @@ export class TcpSocket {
    */
   read(bytesMax = segmentBytesMax): Uint8Array | null | TcpErrorCode | 'EAGAIN' {
     if (!this.isReadable) return 'EAGAIN';
+    if (this.unread.length > 0 || this.hasPeerEnded) this.boundary('receive');
     if (this.unread.length === 0) return this.hasPeerEnded ? null : this.takeError();
     const { tcp, local, peer } = this;
     let bytes = takeBytes(this.unread, bytesMax);
@@ -187,14 +190,13 @@ export class TcpSocket {
     for (let at = 0; at < count; at += segmentBytesMax)
       this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
     this.probeWindow();
+    if (count > 0) this.boundary('send');
     return count;
   }
 
   /** Ends the outgoing stream. The socket still receives. */
   shutDown(): void {
-    if (this.state !== 'established' || this.isShutDown) return;
-    this.isShutDown = true;
-    this.send('close');
+    if (this.sendEnd()) this.boundary('close');
   }
 
   /**
@@ -202,7 +204,9 @@ export class TcpSocket {
    * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and lost segments stay lost.
    */
   close(how: 'close' | 'reset' = 'close'): void {
+    const hasEffect = this.isEstablished && !this.isShutDown;
     this.release(how);
+    if (hasEffect) this.boundary('close');
   }
 
   /** Enables keep-alive probes, or disables them for null. They are disabled by default. */
@@ -223,7 +227,7 @@ export class TcpSocket {
       this.sendReset(this.sockets.owner.machine.cause);
       this.forget();
     } else if (this.state === 'connecting') this.forget();
-    else this.shutDown();
+    else this.sendEnd();
     this.unread = [];
     this.forgetIfDone();
   }
@@ -289,10 +293,12 @@ export class TcpSocket {
     peer.establish(this, request);
     this.establish(peer, event);
     const accept = (): void => {
-      if (tcp.listenerAt(remote, local.machine) === binding) binding.accept(peer);
-      else peer.release('reset');
+      if (tcp.listenerAt(remote, local.machine) !== binding) return peer.release('reset');
+      peer.boundary('accept');
+      binding.accept(peer);
     };
     binding.sockets.owner.post(accept, peer.wakeNs, request);
+    this.isNewlyConnected = true;
     this.wake();
   }
 
@@ -314,6 +320,14 @@ export class TcpSocket {
   private send(type: 'data' | 'close', bytes: Uint8Array = noBytes): void {
     if (this.state !== 'established') return;
     this.enqueue(this.createSegment(type, this.sockets.owner.machine.cause, this.sentCount++, bytes));
+  }
+
+  /** Returns false if the stream has ended already. */
+  private sendEnd(): boolean {
+    if (this.state !== 'established' || this.isShutDown) return false;
+    this.isShutDown = true;
+    this.send('close');
+    return true;
   }
 
   private enqueue(segment: TcpSegment): void {
@@ -469,6 +483,10 @@ export class TcpSocket {
     this.wake();
   }
 
+  private boundary(kind: BoundaryKind): void {
+    this.sockets.owner.boundary(kind, this.remote.machine);
+  }
+
   private get wakeNs(): number {
     return this.local.machine === this.remote.machine ? loopbackNs : 0;
   }
@@ -482,6 +500,8 @@ export class TcpSocket {
     this.isWaking = true;
     const notify = (): void => {
       this.isWaking = false;
+      if (this.isNewlyConnected && !this.isReleased) this.boundary('connect');
+      this.isNewlyConnected = false;
       this.onReady?.();
     };
     this.sockets.owner.post(notify, delayNs, this.lastEvent);

@@ -26,6 +26,7 @@ function connected(links = defaultLinks) {
       machine: { number, cause: -1 },
       post: (callback, delayNs) => world.after(delayNs, callback),
       onEnd: () => undefined,
+      boundary: () => undefined,
     });
   const wait = (seconds = 0.1): void => world.run(world.scheduler.nowNs + seconds * nsPerSecond);
   const accepted: TcpSocket[] = [];

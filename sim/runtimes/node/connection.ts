@@ -1,6 +1,6 @@
 /**
- * A simulated TCP socket, as seen from the worker thread that runs Node programs. A process's writes are
- * buffered, and are normally sent together when it has finished handling the current event.
+ * A simulated TCP socket, as seen from the worker thread that runs Node programs. Each write is one system
+ * call, so the world sees it in program order with the process's other effects.
  */
 import type { TcpAddress } from '../../world/tcp.ts';
 import { defaultKeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../world/tcp_socket.ts';

@@ -11,6 +11,7 @@ import { openRun, runScenario } from '../../../sim/run/run.ts';
 import type { Scenario } from '../../../sim/run/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
+import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
 it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
