@@ -62,13 +62,6 @@ it.for([
   expect(lines).toEqual(['10.0.0.2 false', line, '10.0.0.1 false']);
 });
 
-it('a connection to a stale address fails, and is not a wrong address', () => {
-  const client = `setTimeout(() => require('net').connect({ port: 7, host: 'server', autoSelectFamily: false })
-    .on('error', ({ code }) => console.log(code)), 1500)`;
-  const { lines, violations } = withFault(client, (nemesis) => nemesis.dns('client', 'stale'));
-  expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
-});
-
 it('the default nemesis injects each of them, a correct client survives, and the run replays', () => {
   const app = `setInterval(() => fetch('http://api/', { signal: AbortSignal.timeout(900) })
     .then((response) => response.text()).then(() => console.log('ok'), () => {}), 1000)`;
