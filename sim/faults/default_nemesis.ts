@@ -225,7 +225,11 @@ function serviceDisruption(own: RandomFault): Disruption {
 const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
 
 /** Injects a fault into a random one of the victim's connections, if it has any. */
-function disturbConnection(nemesis: Nemesis, victim: number, verb: 'resetConnections' | 'blackholeConnections'): boolean {
+function disturbConnection(
+  nemesis: Nemesis,
+  victim: number,
+  verb: 'resetConnections' | 'blackholeConnections',
+): boolean {
   const peers = nemesis.tcpPeers(victim);
   if (peers.length === 0) return false;
   const peer = nemesis.random.pick(peers);

@@ -353,7 +353,8 @@ const heal = fault(
     world.tcp.endBlackholes();
     for (const [from, to] of world.network.disturbed()) releaseAll(world.network.heal(from, to));
   },
-  restores: ({ network, tcp }) => (network.disturbed().length + tcp.blackholes.size > 0 ? [{ kind: 'heal' }] : []),
+  restores: ({ network, tcp }) =>
+    network.disturbed().length + tcp.blackholes.size > 0 ? [{ kind: 'heal' }] : [],
   describe: () => msg('fault/heal', 'heal every link'),
   flag: () => faultLabel(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,

@@ -46,7 +46,10 @@ function connectionLine(verb: string) {
     `${verb}(${literal(from)}, ${literal(to)}${nth === undefined ? '' : `, ${nth}`})`;
 }
 
-const tcpReset = fault('tcpReset', connectionFields)({
+const tcpReset = fault(
+  'tcpReset',
+  connectionFields,
+)({
   does: 'resets the open TCP connections between the machines in `from` and those in `to`: both ends get ECONNRESET, and data in flight is lost. `nth` selects one connection, counting from 0 for the oldest and wrapping around',
   permits: (world, action) => chosenConnections(world, action).length > 0,
   apply(world, action, cause) {
@@ -68,17 +71,24 @@ const tcpReset = fault('tcpReset', connectionFields)({
   },
 });
 
-const tcpBlackhole = fault('tcpBlackhole', connectionFields)({
+const tcpBlackhole = fault(
+  'tcpBlackhole',
+  connectionFields,
+)({
   does: 'silently drops all segments of the open TCP connections that it selects like `tcpReset`, until `release` or `heal`. New connections work',
   permits: (world, action) => chosenConnections(world, action).length > 0,
   apply(world, action) {
     for (const socket of chosenConnections(world, action)) world.tcp.blackhole(socket);
   },
   describe: (action, nameOf) =>
-    msg('fault/tcp-blackhole', 'blackhole {connections}', { connections: describeConnections(action, nameOf) }),
+    msg('fault/tcp-blackhole', 'blackhole {connections}', {
+      connections: describeConnections(action, nameOf),
+    }),
   flag: ([action], nameOf) =>
     faultLabel(
-      msg('fault/tcp-blackhole', 'blackhole {connections}', { connections: describeConnections(action, nameOf) }),
+      msg('fault/tcp-blackhole', 'blackhole {connections}', {
+        connections: describeConnections(action, nameOf),
+      }),
       msg('fault/tcp-blackhole-short', 'blackhole'),
     ),
   shrink: (action) => fewerEnds(action),
@@ -117,7 +127,8 @@ function fewerMachines<Action extends ModeChange<string>>(action: Action): Actio
 
 const segmentationDescriptions: Record<Segmentation, (machines: string[]) => StructuredMessage> = {
   normal: (machines) => msg('fault/reads-normal', 'TCP reads of {machines} are normal again', { machines }),
-  split: (machines) => msg('fault/reads-split', 'split the TCP reads of {machines} at any byte', { machines }),
+  split: (machines) =>
+    msg('fault/reads-split', 'split the TCP reads of {machines} at any byte', { machines }),
   coalesce: (machines) =>
     msg('fault/reads-coalesce', 'coalesce several writes into one TCP read of {machines}', { machines }),
 };
@@ -152,7 +163,8 @@ const dnsDescriptions: Record<DnsMode, (machines: string[]) => StructuredMessage
   normal: (machines) => msg('fault/dns-normal', 'DNS lookups of {machines} are normal again', { machines }),
   slow: (machines) => msg('fault/dns-slow', 'DNS lookups of {machines} take up to 5 s', { machines }),
   fail: (machines) => msg('fault/dns-fail', 'DNS lookups of {machines} fail with EAI_AGAIN', { machines }),
-  stale: (machines) => msg('fault/dns-stale', 'DNS lookups of {machines} return a stale address first', { machines }),
+  stale: (machines) =>
+    msg('fault/dns-stale', 'DNS lookups of {machines} return a stale address first', { machines }),
 };
 
 const dnsLabels: Record<DnsMode, StructuredMessage> = {
@@ -167,7 +179,8 @@ const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow
   apply: ({ resolver }, action) => setMode(resolver.modes, action),
   restores: ({ resolver }) => restoreModes('dns' as const, resolver.modes),
   describe: ({ machines, mode }, nameOf) => dnsDescriptions[mode](machines.map(nameOf)),
-  flag: ([{ machines, mode }], nameOf) => faultLabel(dnsDescriptions[mode](machines.map(nameOf)), dnsLabels[mode]),
+  flag: ([{ machines, mode }], nameOf) =>
+    faultLabel(dnsDescriptions[mode](machines.map(nameOf)), dnsLabels[mode]),
   repairs: ({ mode }) => mode === 'normal',
   shrink: (action) => fewerMachines(action),
   line: ({ machines, mode }, literal) => `dns(${literal(machines)}, ${literal(mode)})`,

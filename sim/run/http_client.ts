@@ -53,13 +53,16 @@ export function sendHttp(
     body,
   ];
   let received = '';
-  const stream = new TcpStream(host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) }), {
-    onData(bytes) {
-      if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
-      received += fromBytes(bytes);
+  const stream = new TcpStream(
+    host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) }),
+    {
+      onData(bytes) {
+        if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
+        received += fromBytes(bytes);
+      },
+      onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
     },
-    onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
-  });
+  );
   stream.write(toBytes(fromText(lines.join('\r\n'))));
   return () => stream.close();
 }

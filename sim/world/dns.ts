@@ -93,6 +93,9 @@ export class Resolver {
     }
     if (mode === 'fail') return { delayNs, result: 'EAI_AGAIN' };
     if (first === undefined) return { delayNs, result: 'EAI_NONAME' };
-    return { delayNs, result: [...(mode === 'stale' ? [formerAddressOf(first)] : []), ...machines.map(addressOf)] };
+    return {
+      delayNs,
+      result: [...(mode === 'stale' ? [formerAddressOf(first)] : []), ...machines.map(addressOf)],
+    };
   }
 }

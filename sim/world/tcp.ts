@@ -193,7 +193,12 @@ export class TcpNetwork {
    * Carries a segment to the other machine, and calls exactly one of the callbacks. Within one machine it
    * arrives before this call returns, as on Linux's loopback interface.
    */
-  transmit(segment: TcpSegment, path: TcpPath, onArrival: (event: number) => void, onLoss?: () => void): void {
+  transmit(
+    segment: TcpSegment,
+    path: TcpPath,
+    onArrival: (event: number) => void,
+    onLoss?: () => void,
+  ): void {
     const { host } = this;
     const { network } = host;
     const { from, to } = segment;

@@ -313,7 +313,12 @@ export class TcpSocket {
 
   // --- Sending
 
-  private createSegment(type: TcpSegment['type'], cause: number, sequence = -1, bytes: Uint8Array = noBytes): TcpSegment {
+  private createSegment(
+    type: TcpSegment['type'],
+    cause: number,
+    sequence = -1,
+    bytes: Uint8Array = noBytes,
+  ): TcpSegment {
     return { type, from: this.local.machine, to: this.remote.machine, sequence, bytes, cause };
   }
 
@@ -420,7 +425,8 @@ export class TcpSocket {
       const peer = this.peer as TcpSocket;
       const [from, to] = [this.local.machine, this.remote.machine];
       const isPathOpen =
-        from === to || (!this.path.isBlackholed && host.network.isOpen(from, to) && host.network.isOpen(to, from));
+        from === to ||
+        (!this.path.isBlackholed && host.network.isOpen(from, to) && host.network.isOpen(to, from));
       const leftNs = this.lastHeardNs + idleNs - host.nowNs();
       if (leftNs > 0) return this.awaitIdle(keepAlive, leftNs, 0);
       if (failures >= keepAlive.probes) return this.fail('ETIMEDOUT', this.lastEvent);

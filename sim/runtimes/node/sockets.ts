@@ -220,7 +220,8 @@ class SocketState implements ConnectionOwner, ActiveHandle {
       this.onRefused = (code) => {
         this.end?.close();
         if (others.length > 0) return attempt(others);
-        if (!isFormerAddress(address)) process.system.send.unreachable(host, port, [machine], locationOf(callSite));
+        if (!isFormerAddress(address))
+          process.system.send.unreachable(host, port, [machine], locationOf(callSite));
         socket.destroy(systemError('connect', code, `${address}:${port}`, { address, port }));
       };
     };
@@ -351,7 +352,10 @@ const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
     return this;
   },
   setKeepAlive(isEnabled = false, delayMs = 0) {
-    stateOf(this).whenOpen((end) => end.setKeepAlive(isEnabled, Math.trunc(delayMs / 1000)), () => undefined);
+    stateOf(this).whenOpen(
+      (end) => end.setKeepAlive(isEnabled, Math.trunc(delayMs / 1000)),
+      () => undefined,
+    );
     return this;
   },
   resetAndDestroy() {
