@@ -6,6 +6,7 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { scenario } from '../../sim/api/pure/index.ts';
 import { withDefaults } from '../../sim/api/pure/scenario.ts';
 import { genericFaults } from '../../sim/faults/schedule.ts';
+import { tcpFaults } from '../../sim/faults/tcp.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario.ts';
@@ -155,7 +156,11 @@ function holdMessages(probe: Probe): void {
   expect(probe.count('drop', {}, probe.peer)).toBe(0);
 }
 
-const rows: Readonly<Record<(typeof genericFaults)[number]['kind'], Row>> = {
+/** The faults of sockets need a program that has some, so tcp.test.ts tests them. */
+type Kind = Exclude<(typeof genericFaults)[number]['kind'], (typeof tcpFaults)[number]['kind']>;
+const kinds = genericFaults.map(({ kind }) => kind).filter((kind): kind is Kind => tcpFaults.every((each) => each.kind !== kind));
+
+const rows: Readonly<Record<Kind, Row>> = {
   crash(probe, nemesis, name) {
     probe.writeMarker();
     nemesis.crash(name, 'drop');
@@ -302,7 +307,7 @@ const rows: Readonly<Record<(typeof genericFaults)[number]['kind'], Row>> = {
 };
 
 describe.each(Object.entries(systems))('on %s', (_, system) => {
-  it.each(genericFaults.map(({ kind }) => kind))('%s takes effect', (kind) => {
+  it.each(kinds)('%s takes effect', (kind) => {
     expect(Object.keys(rows), 'every generic fault needs a row').toContain(kind);
     const probe = new Probe(system);
     try {
