@@ -158,7 +158,9 @@ function holdMessages(probe: Probe): void {
 
 /** The faults of sockets need a program that has some, so tcp.test.ts tests them. */
 type Kind = Exclude<(typeof genericFaults)[number]['kind'], (typeof tcpFaults)[number]['kind']>;
-const kinds = genericFaults.map(({ kind }) => kind).filter((kind): kind is Kind => tcpFaults.every((each) => each.kind !== kind));
+const kinds = genericFaults
+  .map(({ kind }) => kind)
+  .filter((kind): kind is Kind => tcpFaults.every((each) => each.kind !== kind));
 
 const rows: Readonly<Record<Kind, Row>> = {
   crash(probe, nemesis, name) {
