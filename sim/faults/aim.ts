@@ -9,6 +9,9 @@
  *     chance      1/3                 1/3                    1/3
  *
  * A site that has hardly been seen cannot be planned for, so it may take the fault when it comes up.
+ *
+ * One pattern gets special attention, because it is what a missing fsync looks like: a machine changes a file
+ * and then sends or logs something, without a sync or another input in between.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { BoundaryKind, PassedBoundary } from '../world/boundaries.ts';
@@ -18,13 +21,11 @@ import type { Nemesis } from './nemesis.ts';
 
 /**
  * How attractive each kind of boundary is for a fault. `other` covers the kinds that are not listed.
- * `unsynced` replaces the weight of a send or a log line that happens while the machine has unsynced writes,
- * because that is what a missing fsync looks like.
  */
-export type Affinity = Readonly<Partial<Record<BoundaryKind | 'unsynced', number>> & { other: number }>;
+export type Affinity = Readonly<Partial<Record<BoundaryKind, number>> & { other: number }>;
 
 /** For power loss. */
-export const atDurability: Affinity = { unsynced: 12, write: 3, sync: 2, rename: 3, truncate: 3, send: 2, other: 1 };
+export const atDurability: Affinity = { write: 3, sync: 2, rename: 3, truncate: 3, send: 2, other: 1 };
 
 /** For faults that interrupt a process between two effects. */
 export const atEffects: Affinity = { create: 3, truncate: 3, write: 3, rename: 3, remove: 3, send: 2, other: 1 };
@@ -49,7 +50,8 @@ export function pickWeighted<Item>(
 interface Site {
   readonly machine: number;
   readonly kind: string;
-  readonly isUnsynced: boolean;
+  /** Whether it is an output that follows an unsynced write. */
+  readonly isPremature: boolean;
   count: number;
   lastNs: number;
   /** The most occurrences in one turn, such as one send for each peer. */
@@ -62,12 +64,16 @@ interface Site {
 const staleMs = 2500;
 /** A site counts as rare during its first occurrences. */
 const rareCountMax = 2;
+const changeKinds: ReadonlySet<string> = new Set(['create', 'truncate', 'write', 'rename', 'remove']);
+const inputKinds: ReadonlySet<string> = new Set(['boot', 'receive', 'synced']);
 const recoveryKinds: ReadonlySet<string> = new Set(['boot', 'connect', 'accept']);
 
 /** The statistics of one run's boundaries, and the waits that use them. */
 export class Aim {
   private readonly nemesis: Nemesis;
   private readonly sites = new Map<string, Site>();
+  /** The machines that have changed a file since their last input. */
+  private readonly writers = new Set<number>();
 
   constructor(nemesis: Nemesis) {
     this.nemesis = nemesis;
@@ -83,10 +89,8 @@ export class Aim {
    * no suitable site, or does not pass it again soon.
    */
   *untilSite(machine: number, machines: readonly number[], affinity: Affinity): Script<PassedBoundary | null> {
-    const { random, nowNs } = this.nemesis;
-    const recent = [...this.sites.values()].filter(
-      (site) => site.machine === machine && nowNs - site.lastNs < staleMs * nsPerMs,
-    );
+    const { random } = this.nemesis;
+    const recent = this.recentSites([machine]);
     // Spread the faults over the sites.
     const chosen = pickWeighted(random, recent, (site) => Math.ceil((12 * weightOf(site, affinity)) / (1 + site.hits)));
     if (chosen === undefined) return null;
@@ -101,6 +105,14 @@ export class Aim {
             random.chance(1, 8),
       staleMs,
     );
+  }
+
+  /** Waits until one of the machines sends or logs after an unsynced write. Returns null at once if none does. */
+  *untilPrematureOutput(machines: readonly number[]): Script<PassedBoundary | null> {
+    const sites = this.recentSites(machines).filter(({ isPremature }) => isPremature);
+    if (sites.length === 0) return null;
+    const chosen = this.nemesis.random.pick(sites);
+    return yield* this.until((site) => site === chosen, staleMs);
   }
 
   /**
@@ -119,6 +131,14 @@ export class Aim {
     }, timeoutMs);
   }
 
+  private recentSites(machines: readonly number[]): Site[] {
+    const sinceNs = this.nemesis.nowNs - staleMs * nsPerMs;
+    // A site that was passed only once may belong to the start of a process.
+    return [...this.sites.values()].filter(
+      ({ machine, lastNs, count }) => machines.includes(machine) && lastNs > sinceNs && count > 1,
+    );
+  }
+
   private until(isWanted: (site: Site) => boolean, timeoutMs: number): Script<PassedBoundary | null> {
     return untilBoundary((boundary) => {
       const site = this.count(boundary);
@@ -129,10 +149,12 @@ export class Aim {
   }
 
   private count({ machine, kind, site: name, ordinal }: PassedBoundary): Site {
-    const { nemesis, sites } = this;
-    const isUnsynced = (kind === 'send' || kind === 'log') && nemesis.disk(machine).hasUnsynced();
-    const key = isUnsynced ? `${name} unsynced` : name;
-    const site = sites.get(key) ?? { machine, kind, isUnsynced, count: 0, lastNs: 0, burst: 1, hits: 0 };
+    const { nemesis, sites, writers } = this;
+    if (changeKinds.has(kind)) writers.add(machine);
+    else if (inputKinds.has(kind)) writers.delete(machine);
+    const isPremature = (kind === 'send' || kind === 'log') && writers.has(machine);
+    const key = isPremature ? `${name} premature` : name;
+    const site = sites.get(key) ?? { machine, kind, isPremature, count: 0, lastNs: 0, burst: 1, hits: 0 };
     sites.set(key, site);
     site.count++;
     site.lastNs = nemesis.nowNs;
@@ -141,7 +163,7 @@ export class Aim {
   }
 }
 
-function weightOf({ kind, isUnsynced }: Site, affinity: Affinity): number {
+function weightOf({ kind }: Site, affinity: Affinity): number {
   const weights: Readonly<Record<string, number | undefined>> = affinity;
-  return (isUnsynced ? affinity.unsynced : undefined) ?? weights[kind] ?? affinity.other;
+  return weights[kind] ?? affinity.other;
 }

@@ -20,6 +20,9 @@ const faultFamilies = [
   'pause',
   'partition',
   'network',
+  'connection',
+  'segmentation',
+  'dns',
   'slowDisk',
   'fullDisk',
   'clock',
@@ -34,6 +37,9 @@ const faultFamilies = [
  * - `stop`: SIGTERM, and SIGKILL if the process outlives its grace period.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
+ * - `connection`: a reset or a blackhole of one TCP connection.
+ * - `segmentation`: TCP reads that are split at any byte, or that join several writes.
+ * - `dns`: lookups that are slow, fail or return a stale address.
  * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
  * - `service`: the services' own fault types that define a `draw` function.
@@ -166,7 +172,9 @@ function resolveNames(
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
   const running = machines.filter((each) => nemesis.isUp(each));
-  for (const machine of running) nemesis[how](machine);
+  for (const machine of running)
+    if (how === 'crash') nemesis.crash(machine, nemesis.random.pick(['drop', 'drop', 'tear']));
+    else nemesis[how](machine);
   return () => running.forEach((machine) => nemesis.restart(machine));
 }
 
@@ -204,13 +212,28 @@ function serviceDisruption(own: RandomFault): Disruption {
   };
 }
 
+const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
+
+/** Injects a fault into one of the victim's connections, if it has any. It prefers one to `preferred`. */
+function disturbConnection(
+  nemesis: Nemesis,
+  verb: 'resetConnections' | 'blackholeConnections',
+  victim: number,
+  preferred = 0,
+): boolean {
+  const peers = nemesis.tcpPeers(victim);
+  if (peers.length === 0) return false;
+  const peer = peers.includes(preferred) ? preferred : nemesis.random.pick(peers);
+  return nemesis[verb]([victim], [peer], nemesis.random.below(peers.filter((each) => each === peer).length));
+}
+
 const badLinks: readonly Partial<LinkParameters>[] = [
   { lossPer10k: 1000, duplicatePer10k: 1000, reorderPer10k: 5000 },
   { delayMinNs: 20 * nsPerMs, delayMeanNs: 150 * nsPerMs },
 ];
 
 const disruptions: readonly Disruption[] = [
-  { family: 'crash', aim: atDurability, weight: 4, start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
+  { family: 'crash', aim: atDurability, weight: 4, losesUnsynced: true, start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
   {
     family: 'crash',
     aim: atDurability,
@@ -247,6 +270,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'network',
+    weight: 2,
     appliesTo: hasLinks,
     start(nemesis, victim, targets) {
       const change = (settings: Partial<LinkParameters>): void => {
@@ -261,6 +285,45 @@ const disruptions: readonly Disruption[] = [
       };
       change(nemesis.random.pick(badLinks));
       return () => change({});
+    },
+  },
+  {
+    family: 'connection',
+    appliesTo: usesTcp,
+    aim: atMessages,
+    weight: 3,
+    start(nemesis, victim, _, peer) {
+      disturbConnection(nemesis, 'resetConnections', victim, peer);
+      return () => undefined;
+    },
+  },
+  {
+    family: 'connection',
+    appliesTo: usesTcp,
+    aim: atMessages,
+    start(nemesis, victim, _, peer) {
+      const isActive = disturbConnection(nemesis, 'blackholeConnections', victim, peer);
+      return () => isActive && nemesis.heal();
+    },
+  },
+  {
+    family: 'segmentation',
+    weight: 3,
+    appliesTo: usesTcp,
+    // A correct program does not notice this fault, so it may as well affect every target.
+    start(nemesis, _, targets) {
+      nemesis.segmentation(targets, nemesis.random.pick(['split', 'split', 'split', 'coalesce']));
+      return () => nemesis.segmentation(targets, 'normal');
+    },
+  },
+  {
+    family: 'dns',
+    weight: 2,
+    appliesTo: (nemesis, machine) => nemesis.usesTcp && isApplication(nemesis, machine),
+    // Machines share their name server, so they lose it together.
+    start(nemesis, _, targets) {
+      nemesis.dns(targets, nemesis.random.pick(['fail', 'fail', 'slow', 'stale']));
+      return () => nemesis.dns(targets, 'normal');
     },
   },
   {

@@ -21,6 +21,8 @@ import type { Nemesis } from './nemesis.ts';
 export interface DisruptionRules {
   /** The boundaries that an interruption aims at. A fault without this field is a condition. */
   readonly aim?: Affinity;
+  /** Set if it drops the victim's unsynced writes, and so can expose a missing fsync. */
+  readonly losesUnsynced?: true;
   /** How often it is picked, relative to the other interruptions or conditions (default 1). */
   readonly weight?: number;
   /**
@@ -36,6 +38,8 @@ interface Style {
   readonly aimedPercent: number;
   /** The share of interruptions that are followed by another one during the recovery. */
   readonly repeatPercent: number;
+  /** The longest wait between two interruptions. */
+  readonly gapMs: number;
   /** The limits on the duration of an interruption, one of which is picked each time. */
   readonly downMs: readonly number[];
 }
@@ -45,9 +49,9 @@ interface Style {
  * timeouts fire and leases expire.
  */
 const styles: readonly Style[] = [
-  { aimedPercent: 95, repeatPercent: 40, downMs: [10, 10, 50, 300] },
-  { aimedPercent: 80, repeatPercent: 50, downMs: [20, 300, 1500, 3000] },
-  { aimedPercent: 50, repeatPercent: 30, downMs: [1000, 4000, 8000] },
+  { aimedPercent: 95, repeatPercent: 40, gapMs: 600, downMs: [10, 10, 50, 300] },
+  { aimedPercent: 80, repeatPercent: 50, gapMs: 800, downMs: [20, 300, 1500, 3000] },
+  { aimedPercent: 50, repeatPercent: 30, gapMs: 1000, downMs: [1000, 4000, 8000] },
 ];
 
 const quietStartMs = 500;
@@ -69,8 +73,14 @@ export class Episodes<Rules extends DisruptionRules> {
     this.random = nemesis.random;
     this.aim = new Aim(nemesis);
     this.targetsFor = targetsFor;
-    this.shuffled = this.random.shuffle(faults);
-    this.enabledPercent = this.random.between(1, 100);
+    // A heavier fault tends to come earlier, and so is enabled in more seeds.
+    const rankOf = ({ weight = 1 }: Rules): number =>
+      Math.min(...Array.from({ length: weight }, () => this.random.below(1_000_000)));
+    this.shuffled = faults
+      .map((rules) => ({ rules, rank: rankOf(rules) }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ rules }) => rules);
+    this.enabledPercent = this.random.between(10, 100);
     this.style = this.random.pick(styles);
   }
 
@@ -79,19 +89,19 @@ export class Episodes<Rules extends DisruptionRules> {
     const { aim, random, nemesis } = this;
     yield* aim.sleep(quietStartMs);
     for (;;) {
-      yield* aim.sleep(random.between(50, 1000));
+      yield* aim.sleep(random.between(50, this.style.gapMs));
       const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
       const enabled = possible.slice(0, Math.ceil((possible.length * this.enabledPercent) / 100));
       const interruptions = enabled.filter((each) => each.aim !== undefined);
       const conditions = enabled.filter((each) => each.aim === undefined);
       const count = interruptions.length === 0 ? 2 : random.below(3);
-      const picked = new Set(Array.from({ length: count }, () => this.pick(conditions) ?? []).flat());
-      const heals = [...picked].map((rules) => this.start(rules, null));
+      const picked = new Set(Array.from({ length: count }, () => this.pick(conditions)));
+      const heals = [...picked].flatMap((rules) => (rules === undefined ? [] : this.start(rules, null)));
       // A condition needs time to have an effect, with and without an interruption.
       const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
       const endNs = nemesis.nowNs + lastsMs * nsPerMs;
       do {
-        if (heals.length > 0) yield* aim.sleep(random.between(20, 1000));
+        if (heals.length > 0) yield* aim.sleep(random.between(50, this.style.gapMs));
         yield* this.interrupt(interruptions);
       } while (nemesis.nowNs < endNs);
       for (const heal of heals) heal();
@@ -101,6 +111,18 @@ export class Episodes<Rules extends DisruptionRules> {
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
   private *interrupt(interruptions: readonly Rules[]): Script {
     const { aim, random, style, nemesis } = this;
+    const powerLoss = interruptions.find((each) => each.losesUnsynced);
+    if (powerLoss !== undefined && random.chance(1, 3)) {
+      const targets = this.targetsFor(powerLoss);
+      const output = yield* aim.untilPrematureOutput(targets);
+      if (output !== null) {
+        const restart = powerLoss.start(nemesis, output.machine, targets);
+        // Restart soon, before later writes hide the loss.
+        yield* aim.sleep(random.between(1, random.pick([10, 10, 300])));
+        restart();
+        return;
+      }
+    }
     let rules = this.pick(interruptions);
     if (rules === undefined) return;
     let boundary = yield* this.untilSite(rules);
