@@ -168,7 +168,7 @@ describe('the default nemesis', () => {
   it("injects generic faults and the services' own", () => {
     expect(kindsWith({})).toEqual(
       new Set(
-        'crash kill restart pause resume partition heal links disk clockDrift clockStep heat'.split(' '),
+        'crash kill stop restart pause resume partition heal links disk clockDrift clockStep heat'.split(' '),
       ),
     );
   });
