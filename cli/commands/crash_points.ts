@@ -2,16 +2,18 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { replayCommand } from '../../sim/api/command_lines.ts';
-import { describeFailingPoints, headlineOf, linesShownMax, summarizeSearch, verdictOfSearch } from '../../sim/api/crash_point_report.ts';
+import {
+  describeFailingPoints,
+  headlineOf,
+  linesShownMax,
+  summarizeSearch,
+  verdictOfSearch,
+} from '../../sim/api/crash_point_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { Budget, plural, styleFor } from '../../sim/api/format.ts';
 import { formatVerdict } from '../../sim/api/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import {
-  type CrashPointFault,
-  crashPointFaults,
-  CrashPointSearch,
-} from '../../sim/search/crash_points.ts';
+import { type CrashPointFault, crashPointFaults, CrashPointSearch } from '../../sim/search/crash_points.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
@@ -38,8 +40,14 @@ export function defineCrashPoints(command: CliCommand): void {
     )
     .argument('<SCENARIO>')
     .addOptions(runOptions())
-    .option('--faults <NAMES>', `some of ${crashPointFaults.join(',')} (default: kill,crash,tear)`, parseFaults)
-    .option('--machines <NAMES>', 'comma-separated machines or groups (default: all programs)', (text) => text.split(','))
+    .option(
+      '--faults <NAMES>',
+      `some of ${crashPointFaults.join(',')} (default: kill,crash,tear)`,
+      parseFaults,
+    )
+    .option('--machines <NAMES>', 'comma-separated machines or groups (default: all programs)', (text) =>
+      text.split(','),
+    )
     .option('--down-ms <N>', 'virtual milliseconds until each fault is healed', integer(1, 3_600_000), 100)
     .option('--max-points <N>', 'refuse a scenario with more crash points', integer(1), 1000)
     .addOptions(outputOptions('SCENARIO-SEED-crash-point-N'))
@@ -67,14 +75,27 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
   const failures = search.failures.map((group, i) => {
     const [violation = null] = group.file.info.verdict.violations;
     const name = [request.scenario.name, request.seed, 'crash-point', String(i + 1)];
-    const files = saveRun(group.file, typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags, name, scenario);
+    const files = saveRun(
+      group.file,
+      typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags,
+      name,
+      scenario,
+    );
     return { group, violation, files };
   });
   const verdict = verdictOfSearch(search);
   const { points, runs, inconclusive } = search;
   if (flags.json === true) {
     const groups = failures.map(({ group, ...rest }) => ({ ...rest, faults: group.faults }));
-    printJson({ verdict, machines: search.machines, faults: search.faults, points, runs, failures: groups, inconclusive });
+    printJson({
+      verdict,
+      machines: search.machines,
+      faults: search.faults,
+      points,
+      runs,
+      failures: groups,
+      inconclusive,
+    });
     return exitCodes[verdict];
   }
   for (const { group, files } of failures) {

@@ -26,10 +26,14 @@ export function summarizeSearch(...searches: readonly CrashPointSearch[]): strin
   const points = sum((search) => search.pointsTried);
   if (searches.some(({ baseline }) => !baseline.info.verdict.passed))
     return 'no crash point tried, because the run does not pass without faults';
-  if (points === 0) return `no crash point tried, because ${names || 'the scenario'} did no I/O in the fault phase`;
+  if (points === 0)
+    return `no crash point tried, because ${names || 'the scenario'} did no I/O in the fault phase`;
   const failed = sum(({ failures }) => failures.flatMap((group) => group.faults).length);
   const outcome = failed === 0 ? '' : `, ${grouped(failed)} did not pass`;
-  return `all ${plural(points, 'crash point')} of ${names} tried with ${faults.join(', ')}: ${plural(sum(({ runs }) => runs), 'run')}${outcome}`;
+  return `all ${plural(points, 'crash point')} of ${names} tried with ${faults.join(', ')}: ${plural(
+    sum(({ runs }) => runs),
+    'run',
+  )}${outcome}`;
 }
 
 /** Names the reason why a group's runs did not pass. */

@@ -219,14 +219,23 @@ export interface CrashPointResult {
  * const result = tryCrashPoints({ machines: { app: node('./app.ts') }, durationMs: 1000 });
  * console.log(result.summary);
  */
-export function tryCrashPoints<Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+export function tryCrashPoints<
+  Of extends Machines = DefaultMachines,
+  Primary extends string = string,
+  Input = unknown,
+>(
   scenario: ScenarioInput<Of, Primary, Input>,
   options: RunOptions & CrashPointOptions = {},
 ): CrashPointResult {
   checkInput(runOptionsSchema.extend(crashPointOptionsSchema.shape), options, 'tryCrashPoints() options');
-  const overrides = Object.fromEntries(Object.entries(options).filter(([key]) => key in overridesSchema.shape));
+  const overrides = Object.fromEntries(
+    Object.entries(options).filter(([key]) => key in overridesSchema.shape),
+  );
   const resolved = resolveRunnable(scenario, callerOf(tryCrashPoints).file);
-  const search = new CrashPointSearch({ ...resolved, ...overrides, seed: String(options.seed ?? 1) }, options);
+  const search = new CrashPointSearch(
+    { ...resolved, ...overrides, seed: String(options.seed ?? 1) },
+    options,
+  );
   while (search.advance());
   return {
     passed: verdictOfSearch(search) === 'passed',

@@ -165,7 +165,8 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
       given === undefined
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
-    const timeoutMs = options.timeoutMs ?? (options.crashPoints ? crashPointsMs : msPerSeed * (options.seeds + 10));
+    const timeoutMs =
+      options.timeoutMs ?? (options.crashPoints ? crashPointsMs : msPerSeed * (options.seeds + 10));
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
     const occurrence = count(declarationCounts, JSON.stringify([file, name]));
@@ -244,7 +245,9 @@ export async function runSimTest(
     const search = await searchCrashPoints(seeded, options); // oxlint-disable-line no-await-in-loop
     if (search !== null) searches.push(search);
     const request =
-      search === null ? withStoredFaults(seeded, corpusFile, fullName, corpus) : runToReport(search, seeded, options);
+      search === null
+        ? withStoredFaults(seeded, corpusFile, fullName, corpus)
+        : runToReport(search, seeded, options);
     const { file, problem } = runSeed(request);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options))
@@ -276,7 +279,10 @@ export async function runSimTest(
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
   }
   const isWhole = process.env['DETCD_SEED'] === undefined && options.seeds > 0;
-  const reasons = inconclusiveReasons(searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(results), isWhole ? 'test' : 'sample');
+  const reasons = inconclusiveReasons(
+    searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(results),
+    isWhole ? 'test' : 'sample',
+  );
   if (reasons.length > 0) {
     const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
     const summary = reasons.map(({ message }) => message).join('\n');
@@ -314,7 +320,11 @@ async function searchCrashPoints(
 }
 
 /** Returns the request of a search's most relevant failure, or else of its run without faults. */
-function runToReport({ failures }: CrashPointSearch, request: RunRequest, options: SimTestOptions): RunRequest {
+function runToReport(
+  { failures }: CrashPointSearch,
+  request: RunRequest,
+  options: SimTestOptions,
+): RunRequest {
   const failure = failures.find(({ file }) => isSought(file.info.verdict, options)) ?? failures[0];
   return failure?.request ?? { ...request, faultSchedule: [] };
 }

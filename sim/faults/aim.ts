@@ -28,7 +28,15 @@ export type Affinity = Readonly<Partial<Record<BoundaryKind, number>> & { other:
 export const atDurability: Affinity = { write: 3, sync: 2, rename: 3, truncate: 3, send: 2, other: 1 };
 
 /** For faults that interrupt a process between two effects. */
-export const atEffects: Affinity = { create: 3, truncate: 3, write: 3, rename: 3, remove: 3, send: 2, other: 1 };
+export const atEffects: Affinity = {
+  create: 3,
+  truncate: 3,
+  write: 3,
+  rename: 3,
+  remove: 3,
+  send: 2,
+  other: 1,
+};
 
 /** For faults that lose a request or its response. */
 export const atMessages: Affinity = { receive: 2, send: 2, connect: 1, accept: 1, log: 1, other: 0 };
@@ -88,11 +96,17 @@ export class Aim {
    * Waits for a site of `machine`, or for a rare one of any of the `machines`. Returns null if the machine has
    * no suitable site, or does not pass it again soon.
    */
-  *untilSite(machine: number, machines: readonly number[], affinity: Affinity): Script<PassedBoundary | null> {
+  *untilSite(
+    machine: number,
+    machines: readonly number[],
+    affinity: Affinity,
+  ): Script<PassedBoundary | null> {
     const { random } = this.nemesis;
     const recent = this.recentSites([machine]);
     // Spread the faults over the sites.
-    const chosen = pickWeighted(random, recent, (site) => Math.ceil((12 * weightOf(site, affinity)) / (1 + site.hits)));
+    const chosen = pickWeighted(random, recent, (site) =>
+      Math.ceil((12 * weightOf(site, affinity)) / (1 + site.hits)),
+    );
     if (chosen === undefined) return null;
     let skip = random.below(chosen.burst);
     return yield* this.until(

@@ -106,7 +106,10 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
     );
     const targetsFor = ({ family, appliesTo }: Disruption): number[] =>
       (family === 'service' ? all : generic).filter((each) => appliesTo?.(nemesis, each, options) ?? true);
-    if (options.faults?.includes('service') === true && allowed.every((each) => targetsFor(each).length === 0))
+    if (
+      options.faults?.includes('service') === true &&
+      allowed.every((each) => targetsFor(each).length === 0)
+    )
       throw new UsageError(
         "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
       );
@@ -233,13 +236,24 @@ const badLinks: readonly Partial<LinkParameters>[] = [
 ];
 
 const disruptions: readonly Disruption[] = [
-  { family: 'crash', aim: atDurability, weight: 4, losesUnsynced: true, start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
+  {
+    family: 'crash',
+    aim: atDurability,
+    weight: 4,
+    losesUnsynced: true,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash'),
+  },
   {
     family: 'crash',
     aim: atDurability,
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
-  { family: 'kill', aim: atEffects, weight: 3, start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill') },
+  {
+    family: 'kill',
+    aim: atEffects,
+    weight: 3,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
+  },
   { family: 'stop', aim: atEffects, start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
   {
     family: 'pause',
@@ -250,7 +264,13 @@ const disruptions: readonly Disruption[] = [
       return () => nemesis.resume(victim);
     },
   },
-  { family: 'partition', aim: atMessages, weight: 2, appliesTo: hasLinks, start: (nemesis, victim) => separate(nemesis, [victim]) },
+  {
+    family: 'partition',
+    aim: atMessages,
+    weight: 2,
+    appliesTo: hasLinks,
+    start: (nemesis, victim) => separate(nemesis, [victim]),
+  },
   {
     family: 'partition',
     aim: atMessages,

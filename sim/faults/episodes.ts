@@ -29,7 +29,12 @@ export interface DisruptionRules {
    * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
    * `targets`. `peer` is the other end of the I/O at which it is aimed, if there is one.
    */
-  readonly start: (nemesis: Nemesis, victim: number, targets: readonly number[], peer?: number) => () => unknown;
+  readonly start: (
+    nemesis: Nemesis,
+    victim: number,
+    targets: readonly number[],
+    peer?: number,
+  ) => () => unknown;
 }
 
 /** What varies between seeds, besides the set of faults. */
@@ -169,9 +174,12 @@ export class Episodes<Rules extends DisruptionRules> {
     if (targets.length === 0) return () => undefined;
     if (boundary === null) return rules.start(nemesis, drawVictim(nemesis, targets), targets);
     const { machine, target } = boundary;
-    const peer = [...nemesis.machines(), ...nemesis.clientEndpoints].find((each) => nemesis.lane(each).name === target);
+    const peer = [...nemesis.machines(), ...nemesis.clientEndpoints].find(
+      (each) => nemesis.lane(each).name === target,
+    );
     if (random.chance(3, 4)) return rules.start(nemesis, machine, targets, peer);
-    const other = peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
+    const other =
+      peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
     return rules.start(nemesis, other, targets, other === machine ? peer : machine);
   }
 }

@@ -80,7 +80,10 @@ export interface BoundaryFilter {
 }
 
 /** What a nemesis needs from its run. */
-export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks' | 'tcp' | 'nowNs'> {
+export interface NemesisHost extends Pick<
+  FaultWorld,
+  'machine' | 'diskPolicy' | 'usualLinks' | 'tcp' | 'nowNs'
+> {
   readonly lanes: readonly Lane[];
   readonly faults: FaultRegistry;
   /** The groups by their names in `machines`, in boot order. */

@@ -232,7 +232,8 @@ export class Run {
 
   /** Whether a setup has yet to finish. Faults must not disturb it. */
   get isSettingUp(): boolean {
-    const hasSetup = this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
+    const hasSetup =
+      this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
     return hasSetup && this.awaited !== null;
   }
 

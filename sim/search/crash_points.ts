@@ -151,7 +151,8 @@ export class CrashPointSearch {
     if (verdict.passed) return;
     const faults = faultSchedule.slice(0, 1);
     const group = this.failures.find((each) => reasonOf(each.file) === reasonOf(file));
-    if (group === undefined) this.failures.push({ file, request: { ...this.request, faultSchedule }, faults });
+    if (group === undefined)
+      this.failures.push({ file, request: { ...this.request, faultSchedule }, faults });
     else group.faults.push(...faults);
   }
 }
@@ -164,7 +165,8 @@ function survey(
   const run = openRun({ ...request, faultSchedule: [] });
   const { world, injector, services } = run;
   const { nemesis: given } = request.scenario;
-  const options: NemesisOptions = names === undefined ? (typeof given === 'object' ? given : {}) : { machines: names };
+  const options: NemesisOptions =
+    names === undefined ? (typeof given === 'object' ? given : {}) : { machines: names };
   const points: CrashPoint[] = [];
   try {
     const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');

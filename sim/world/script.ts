@@ -80,7 +80,10 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
 }
 
 /** Waits for a boundary that matches. Returns null on timeout. Only a fault script can wait like this. */
-export function* untilBoundary(matches: BoundaryWait['matches'], timeoutMs: number): Script<PassedBoundary | null> {
+export function* untilBoundary(
+  matches: BoundaryWait['matches'],
+  timeoutMs: number,
+): Script<PassedBoundary | null> {
   const timeoutNs = timeoutMs === Infinity ? Infinity : nanoseconds(timeoutMs, 'untilBoundary');
   return (yield { kind: 'boundary', matches, timeoutNs }) as PassedBoundary | null;
 }

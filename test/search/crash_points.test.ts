@@ -1,14 +1,26 @@
 /** Exhaustive single faults, from the library, `simTest` and the CLI. */
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { callback, etcd, type Machine, node, none, replay, scenario, tryCrashPoints } from '../../sim/api/library.ts';
+import {
+  callback,
+  etcd,
+  type Machine,
+  node,
+  none,
+  replay,
+  scenario,
+  tryCrashPoints,
+} from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/api/sim_test.ts';
 
-const pathOf = (name: string): string => fileURLToPath(new URL(`../faults/testdata/${name}`, import.meta.url));
+const pathOf = (name: string): string =>
+  fileURLToPath(new URL(`../faults/testdata/${name}`, import.meta.url));
 
 const saving = (how: string) =>
   scenario({
-    machines: { app: node(pathOf('save.cjs'), { args: [how], files: { '/data/state.json': '{"count":0}' } }) },
+    machines: {
+      app: node(pathOf('save.cjs'), { args: [how], files: { '/data/state.json': '{"count":0}' } }),
+    },
     durationMs: 1000,
     recoveryMs: 100,
   });
@@ -39,9 +51,9 @@ it('counts every boundary, and tries a torn power loss only where writes are uns
 it('finds exactly the points between an acknowledgement and its fsync', () => {
   const { passed, failures } = tryCrashPoints(logging(true), { faults: ['kill', 'crash'] });
   expect(passed).toBe(false);
-  expect(failures.map(({ faults }) => faults.map(({ kind, trigger }) => `${kind} ${trigger?.kind}`))).toEqual([
-    ['crash log', 'crash sync'],
-  ]);
+  expect(failures.map(({ faults }) => faults.map(({ kind, trigger }) => `${kind} ${trigger?.kind}`))).toEqual(
+    [['crash log', 'crash sync']],
+  );
   expect(failures.map(({ run }) => replay(run).differences)).toEqual([[]]);
 });
 
@@ -57,7 +69,10 @@ it('passes an atomic save', () => {
 
 it('tries the faults that do not end a process', () => {
   const machines = { ...logging(false).machines, peer: callback(() => ({}), { count: 1 }) };
-  const result = tryCrashPoints({ machines, durationMs: 1000 }, { faults: ['stop', 'pause', 'partition'], machines: ['app'] });
+  const result = tryCrashPoints(
+    { machines, durationMs: 1000 },
+    { faults: ['stop', 'pause', 'partition'], machines: ['app'] },
+  );
   expect(result).toMatchObject({ passed: true, points: 5, runs: 15 });
 });
 
