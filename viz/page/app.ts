@@ -1,4 +1,5 @@
 /** Starts the viewer: chooses the theme and language, and opens what the URL specifies. */
+import type { Explanation } from '../../sim/trace/explanation.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
 import type { RunParts } from '../lessons/player.ts';
@@ -18,7 +19,8 @@ import {
   workerClass,
 } from '../model/run_source.ts';
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
-import { runOfLink } from './link.ts';
+import { reportPage } from '../report/report_page.ts';
+import { isReportLink, runOfLink } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { LoadFailure } from './start_page.ts';
@@ -72,6 +74,11 @@ function chosenLanguage(tag?: string): string | null {
 
 // --- Navigation
 
+/** Returns the run's explanation, unless it has none or the URL asks for the timeline. */
+function explanationToShow({ info }: RunModel): Explanation | undefined {
+  return isReportLink(new URL(location.href)) ? info.explanation : undefined;
+}
+
 class App {
   private readonly root: HTMLElement;
   private readonly theme: Theme;
@@ -83,7 +90,7 @@ class App {
     'aria-label': t`Trace file`,
   });
   private readonly workspace = new Workspace({
-    display: (model) => this.display(model),
+    display: (model) => this.displayTimeline(model),
     moveTo: (params) => {
       const link = new URL(location.href);
       link.search = '';
@@ -107,6 +114,8 @@ class App {
     fail: (name, reason) => void this.showStart({ name, reason }),
   });
   private shown: OpenRun | null = null;
+  /** The displayed run, whether as a report or as a timeline. */
+  private model: RunModel | null = null;
   private run = '';
   /**
    * The number of loads started so far. A load that finishes compares its own number with this one, so that a
@@ -138,17 +147,19 @@ class App {
   /** Handles a URL change. If the URL names the same run, only the view changes. */
   followAddress(): void {
     const address = new URL(location.href);
-    if (this.shown !== null && runOfLink(address) === this.run) this.shown.follow(address);
-    else this.fromAddress();
+    const { model, shown } = this;
+    if (model === null || runOfLink(address) !== this.run) this.fromAddress();
+    else if (shown === null || explanationToShow(model) !== undefined) this.display(model);
+    else shown.follow(address);
   }
 
   /**
    * Re-renders after a language change. The displayed run is kept, even if it is live or from a local file.
    */
   showAgain(): void {
-    const model = this.shown?.parts.session.model;
-    if (model === undefined) this.fromAddress();
-    else this.display(model);
+    if (this.shown !== null) this.displayTimeline(this.shown.parts.session.model);
+    else if (this.model !== null) this.display(this.model);
+    else this.fromAddress();
   }
 
   fromAddress(): void {
@@ -230,10 +241,23 @@ class App {
   }
 
   private display(model: RunModel): void {
-    const window = this.shown?.window();
+    const explanation = explanationToShow(model);
+    if (explanation === undefined) return this.displayTimeline(model);
+    this.enter(model);
+    replaceChildren(this.root, reportPage(model, explanation, this.theme));
+  }
+
+  private enter(model: RunModel): void {
     this.leave();
-    document.title = t`${model.info.scenario} \u00b7 seed ${model.info.seed} \u00b7 detcd`;
+    const { explanation, scenario, seed } = model.info;
+    document.title = t`${explanation?.test ?? scenario} \u00b7 seed ${seed} \u00b7 detcd`;
+    this.model = model;
     this.run = runOfLink(new URL(location.href));
+  }
+
+  private displayTimeline(model: RunModel): void {
+    const window = this.shown?.window();
+    this.enter(model);
     this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace);
     // Keep the time window when switching between forks.
     if (window === undefined) this.shown.follow(new URL(location.href));
@@ -245,6 +269,7 @@ class App {
     this.starting.abort();
     this.shown?.close();
     this.shown = null;
+    this.model = null;
     this.theme.clearListeners();
   }
 

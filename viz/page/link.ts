@@ -1,4 +1,5 @@
 /** Stores view state in the URL: the time window, selection, search and lanes. */
+import type { TimeWindow } from '../drawing/frame.ts';
 import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
 import type { ThemeName } from '../drawing/theme.ts';
@@ -16,6 +17,31 @@ export function runOfLink(address: URL): string {
   for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp']) params.delete(name);
   params.sort();
   return params.toString();
+}
+
+/** The URL parameters that ask for the timeline or something on top of it, rather than for the report. */
+const timelineNames = [...viewNames, 'cmp', 'stage', 'embed', 'lesson', 'bug'];
+
+/** Whether a URL opens a failing run's report. That is the default, if the run has an explanation. */
+export function isReportLink(address: URL): boolean {
+  const params = linkParams(address);
+  return !timelineNames.some((name) => params.has(name));
+}
+
+/** Returns the fragment that opens the report of the run at `address`. */
+export function reportLink(address: URL): string {
+  const params = new URLSearchParams(address.hash.slice(1));
+  for (const name of timelineNames) params.delete(name);
+  return `#${params.toString()}`;
+}
+
+/** Returns the fragment that opens the timeline of the run at `address`, optionally with an event selected. */
+export function timelineLink(address: URL, window: TimeWindow, event?: number): string {
+  const params = new URLSearchParams(reportLink(address).slice(1));
+  params.set('from', String(Math.floor(window.startNs)));
+  params.set('to', String(Math.ceil(window.endNs)));
+  if (event !== undefined) params.set('sel', String(event));
+  return `#${params.toString()}`;
 }
 
 /** Applies a URL's view state. Times are in nanoseconds. Missing or invalid values are ignored. */

@@ -3,6 +3,7 @@ import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { t, translatedMessage } from '../model/text.ts';
+import { reportLink } from '../page/link.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 /**
@@ -21,7 +22,7 @@ export function violationPanel(session: Session): HTMLElement | null {
 }
 
 function content(session: Session): Child[] {
-  const { violations } = session.model.info.verdict;
+  const { verdict: { violations }, explanation } = session.model.info;
   const at = Math.max(0, session.violation);
   const shown = violations[at] as Violation;
   return [
@@ -40,6 +41,7 @@ function content(session: Session): Child[] {
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
+    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportLink(new URL(location.href)) }, t`Report`),
     h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
   ];
 }

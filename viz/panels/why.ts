@@ -1,5 +1,6 @@
 /**
- * Explains a violation as a list of trace events, each with a description. It recognizes these patterns:
+ * Explains a violation as a list of trace events, each with a description. If the run has an explanation of
+ * the violation, these are its steps. For other runs, such as a fork, it recognizes these patterns of etcd:
  *
  *     lost write      a member acknowledges an entry, crashes and restarts without it
  *     stale read      a member responds while it lags, because of a partition or a newer leader
@@ -27,6 +28,7 @@ import { fieldsOf, formatValue, isSuccessfulGet, type Operation } from '../model
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { eventsOf, lowerBound } from '../model/trace.ts';
+import { describeStep } from '../report/describe_step.ts';
 import { jump, section } from './parts.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { MessageField, StructuredMessage } from '../../sim/base/message.ts';
@@ -74,6 +76,11 @@ export function whyPanel(session: Session): HTMLElement {
 /** Returns the events that explain a violation, in trace order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const { trace, flags } = model;
+  const { explanation } = model.info;
+  if (explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs)
+    return explanation.steps.flatMap((step) =>
+      step.events.slice(0, 1).filter((event) => event >= 0 && event < trace.length).map((event) => ({ event, description: describeStep(explanation, step) })),
+    );
   const operations = violation.operations
     .slice(0, listedMax)
     .flatMap((id) => model.operations.byId(id) ?? []);

@@ -1,0 +1,46 @@
+/** Formats the steps of an explanation. */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import type { Explanation, MessageFate, Step } from '../../sim/trace/explanation.ts';
+import { t, translatedMessage } from '../model/text.ts';
+
+/** Formats a virtual time to the millisecond, so that a column of times lines up. */
+export function formatStepTime(atNs: number): string {
+  return `${(Math.floor(atNs / 1e6) / 1000).toFixed(3)} s`;
+}
+
+/** Returns the indexes of the columns that a step involves. For a message, the sender's comes first. */
+export function columnsOf(step: Step): readonly number[] {
+  if (step.kind === 'message') return [step.from, step.to];
+  if (step.kind === 'fault') return step.columns;
+  return step.column === undefined ? [] : [step.column];
+}
+
+/** Names where a step happened: `buyer → counter`, `worker-2`, or '' for the run as a whole. */
+export function describePlace({ columns }: Explanation, step: Step): string {
+  const names = columnsOf(step).map((column) => columns[column]?.name ?? '');
+  return names.join(step.kind === 'message' ? ' \u2192 ' : ', ');
+}
+
+/** Describes what happened to a message that was sent at `sentNs`. Returns '' if it was simply delivered. */
+export function describeFate({ status, note, arrivedNs }: MessageFate, sentNs: number): string {
+  if (status === 'delivered') return '';
+  if (note !== undefined) return translatedMessage(note);
+  return arrivedNs === undefined ? t`never arrived` : t`arrived after ${formatShortDuration(arrivedNs - sentNs)}`;
+}
+
+/** Describes a step in one line, with its place and its outcome. */
+export function describeStep(explanation: Explanation, step: Step): string {
+  const place = step.kind === 'fault' ? '' : describePlace(explanation, step);
+  const parts = [`${place === '' ? '' : `${place}: `}${translatedMessage(step.label)}`];
+  if (step.kind === 'message') {
+    parts.push(describeFate(step.fate, step.atNs));
+    if (step.reply !== undefined)
+      parts.push(t`response: ${translatedMessage(step.reply.label)}`, describeFate(step.reply.fate, step.atNs));
+  }
+  return parts.filter((part) => part !== '').join('; ');
+}
+
+/** Describes how long a fault lasted, or returns '' if it has no end. */
+export function describeFaultDuration({ atNs, endNs }: { readonly atNs: number; readonly endNs?: number }): string {
+  return endNs === undefined || endNs === atNs ? '' : t`for ${formatShortDuration(endNs - atNs)}`;
+}

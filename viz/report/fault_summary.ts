@@ -1,0 +1,87 @@
+/** The report's list of faults, with what replays have shown about the decisive one. */
+import { extent, scaleLinear, select, symbol, symbolCircle, symbolTimes } from 'd3';
+import type { Explanation, FaultWindow } from '../../sim/trace/explanation.ts';
+import { h, svg } from '../drawing/dom.ts';
+import { t, translatedMessage } from '../model/text.ts';
+import { describeFaultDuration, formatStepTime } from './describe_step.ts';
+
+/** The faults of a run that was not shrunk can be many. The timeline lists all of them. */
+const listedMax = 6;
+
+/** Renders the faults, the first difference from the passing run, and the decisive fault's window. */
+export function faultSummary(explanation: Explanation): HTMLElement {
+  const { faults, shrunk, passing, window, steps } = explanation;
+  const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
+  const listed = [...faults.entries()]
+    .toSorted(([a], [b]) => Number(drawn.has(b)) - Number(drawn.has(a)))
+    .slice(0, listedMax)
+    .toSorted(([a], [b]) => a - b);
+  const items = listed.map(([index, fault]) =>
+    h(
+      'li',
+      {},
+      faults.length > 1 ? h('span', { class: 'fault-number' }, String(index + 1)) : null,
+      h(
+        'span',
+        {},
+        h('b', {}, translatedMessage(fault.label)),
+        ' ',
+        h('span', { class: 'quiet' }, `${t`at ${formatStepTime(fault.atNs)}`} ${describeFaultDuration(fault)}`),
+      ),
+    ),
+  );
+  const more = faults.length - listed.length;
+  return h(
+    'section',
+    { class: 'part fault-summary' },
+    h(
+      'h2',
+      {},
+      shrunk?.isMinimal === true ? t`Necessary faults` : t`Faults`,
+      shrunk === undefined || shrunk.faultsBefore <= faults.length ? null : h('span', { class: 'quiet' }, ' ', t`shrunk from ${shrunk.faultsBefore}`),
+    ),
+    items.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
+    passing?.firstDifference === undefined ? null : h('p', {}, h('span', { class: 'quiet' }, t`First difference:`, ' '), translatedMessage(passing.firstDifference.label)),
+    window === undefined ? null : h('figure', { class: 'fault-window' }, h('figcaption', {}, translatedMessage(window.label)), windowChart(window)),
+  );
+}
+
+const chart = { width: 340, height: 36, axisY: 11, margin: 8 };
+
+/** Plots each time at which the fault was tried: a cross if the run failed, and a circle if it passed. */
+function windowChart({ trials, fromNs, toNs }: FaultWindow): SVGElement {
+  const element = svg('svg', { viewBox: `0 0 ${chart.width} ${chart.height}`, 'aria-hidden': 'true' });
+  const [firstNs = fromNs, lastNs = toNs] = extent(trials, ({ atNs }) => atNs);
+  const x = scaleLinear([firstNs, lastNs], [chart.margin, chart.width - chart.margin]);
+  const root = select(element);
+  root.append('path').attr('class', 'window-axis').attr('d', `M0 ${chart.axisY}H${chart.width}`);
+  root
+    .append('rect')
+    .attr('class', 'window-range')
+    .attr('x', x(fromNs) - 7)
+    .attr('y', chart.axisY - 9)
+    .attr('width', x(toNs) - x(fromNs) + 14)
+    .attr('height', 18)
+    .attr('rx', 9);
+  root
+    .selectAll('.trial')
+    .data(trials)
+    .join('path')
+    .attr('class', ({ fails }) => `trial ${fails ? 'fails' : 'passes'}`)
+    .attr('transform', ({ atNs }) => `translate(${x(atNs)},${chart.axisY})`)
+    .attr('d', ({ fails }) => symbol(fails ? symbolTimes : symbolCircle, 44)());
+  root
+    .selectAll('text')
+    .data([
+      { x: 0, anchor: 'start', text: formatStepTime(firstNs) },
+      { x: chart.width / 2, anchor: 'middle', text: t`\u00d7 fails   \u25cb passes` },
+      { x: chart.width, anchor: 'end', text: formatStepTime(lastNs) },
+    ])
+    .join('text')
+    .attr('x', (label) => label.x)
+    .attr('y', chart.height - 3)
+    .attr('text-anchor', ({ anchor }) => anchor)
+    .text(({ text }) => text);
+  return element;
+}

@@ -1,0 +1,91 @@
+/**
+ * The first page of a failing run that has an explanation. It answers three questions on one screen:
+ *
+ *     what failed       the test, its seed and the violation
+ *     what led to it    the sequence diagram, next to the nearest passing run
+ *     why               the faults, and the selected step's source and messages
+ *
+ * Its links to the timeline are ordinary links, so the browser's Back button returns to the report.
+ */
+import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+import { button, h, replaceChildren } from '../drawing/dom.ts';
+import { windowAround } from '../drawing/frame.ts';
+import type { Theme } from '../drawing/theme.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { t, translatedGuarantee, translatedMessage } from '../model/text.ts';
+import { languageSwitch, logo } from '../page/header.ts';
+import { timelineLink } from '../page/link.ts';
+import { faultSummary } from './fault_summary.ts';
+import { extentOf, firstSelection } from './rows.ts';
+import { SequenceDiagram } from './sequence_diagram.ts';
+import { stepDetails } from './step_details.ts';
+
+/** Below this width the page is one column, as in style/report.css. */
+const narrow = '(width < 1000px)';
+const windowNsMin = 2_000_000;
+
+/** Builds the report of a run. */
+export function reportPage(model: RunModel, explanation: Explanation, theme: Theme): HTMLElement {
+  const { startNs, endNs } = extentOf(explanation);
+  const fitted = windowAround(startNs, endNs, model.durationNs, windowNsMin);
+  const linkTo = ({ events: [event], atNs }: Step): HTMLElement | null => {
+    if (event === undefined) return null;
+    const eventNs = model.trace.timesNs[event] ?? atNs;
+    const window = windowAround(Math.min(startNs, eventNs), Math.max(endNs, eventNs), model.durationNs, windowNsMin);
+    return h('a', { href: timelineLink(new URL(location.href), window, event) }, t`In the timeline`);
+  };
+  const details = h('section', { class: 'step-details', 'aria-label': t`Selected step`, tabindex: 0 });
+  const side = h('div', { class: 'report-side' }, faultSummary(explanation), details);
+  const show = (step: Step): void => {
+    replaceChildren(details, ...stepDetails(explanation, step, linkTo(step)));
+    details.scrollTop = 0;
+  };
+  const diagram = new SequenceDiagram(explanation, (step, row) => {
+    show(step);
+    // In one column, the details would be out of sight below the diagram.
+    (matchMedia(narrow).matches ? row : side).append(details);
+  });
+  const first = firstSelection(explanation);
+  if (first !== undefined) {
+    diagram.mark(first);
+    show(first);
+  }
+  return h(
+    'div',
+    { class: 'report' },
+    h(
+      'header',
+      { class: 'report-top' },
+      logo(),
+      h('span', { class: 'report-verdict' }, t`Failed`),
+      h('h1', {}, explanation.test),
+      h('span', { class: 'report-seed' }, t`seed ${explanation.seed}`),
+      h(
+        'div',
+        { class: 'buttons' },
+        h('a', { class: 'to-timeline', href: timelineLink(new URL(location.href), fitted) }, t`Full timeline`),
+        languageSwitch(),
+        button('\u25d0', t`Light or dark`, () => theme.toggle()),
+      ),
+    ),
+    h('main', {}, headline(model, explanation), diagram.element, side),
+  );
+}
+
+function headline({ info }: RunModel, { violation, guarantee }: Explanation): HTMLElement {
+  const { id, location } = violation;
+  const others = new Set(info.verdict.violations.map((each) => each.id).filter((each) => each !== id));
+  const notes = [
+    location === undefined ? '' : `${location.file}:${location.line}`,
+    translatedGuarantee({ id, guarantee }),
+    others.size === 0 ? '' : t`also failed: ${[...others].join(', ')}`,
+    info.options.bugs.length === 0 ? '' : t`injected bug: ${info.options.bugs.join(', ')}`,
+    info.input === undefined ? '' : t`input: ${info.input}`,
+  ];
+  return h(
+    'section',
+    { class: 'report-headline', 'aria-label': t`Violation` },
+    h('p', { class: 'report-message' }, translatedMessage(violation)),
+    h('p', { class: 'report-property' }, h('code', {}, id), ...notes.filter((note) => note !== '').map((note) => ` \u00b7 ${note}`)),
+  );
+}

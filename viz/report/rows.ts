@@ -1,0 +1,61 @@
+/**
+ * Arranges an explanation for the report: its rows, the step to select first, and the time that it covers.
+ *
+ * The failing and the passing run are laid out like a side-by-side diff. Steps that only one run has share
+ * rows with the other run's unmatched steps, so that the comparison adds as few rows as possible:
+ *
+ *     failing         passing              failing         passing
+ *     get             get                  get             get
+ *     partition                            partition       unlock
+ *     lease expired                  =>    lease expired
+ *                     unlock               lock            lock
+ *     lock            lock
+ */
+import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+
+/** One row of the diagram. It has a step of at least one run. */
+export interface ReportRow {
+  failing?: Step | undefined;
+  passing?: Step | undefined;
+  /** Whether both runs have the step, with the same outcome. */
+  isSame: boolean;
+  /** Whether a program first behaves differently here. */
+  isFirstDifference: boolean;
+}
+
+/** Returns the rows of the diagram, from top to bottom. */
+export function reportRows({ steps, passing }: Explanation): ReportRow[] {
+  if (passing === undefined) return steps.map((failing) => ({ failing, isSame: false, isFirstDifference: false }));
+  const rows: ReportRow[] = [];
+  // The first row that can still take a step of each run without breaking that run's order.
+  const free = { failing: 0, passing: 0 };
+  passing.rows.forEach((aligned, index) => {
+    const own = { failing: steps[aligned.failing ?? -1], passing: passing.steps[aligned.passing ?? -1] };
+    const sides = (['failing', 'passing'] as const).filter((side) => own[side] !== undefined);
+    if (sides.length === 0) return;
+    const isFirstDifference = index === passing.firstDifference?.row;
+    // The first difference starts a row, so that nothing from after it is drawn above its mark.
+    if (isFirstDifference || own.failing?.kind === 'violation') free.failing = free.passing = rows.length;
+    const at = Math.max(...sides.map((side) => free[side]));
+    const row = (rows[at] ??= { isSame: aligned.isSame, isFirstDifference });
+    for (const side of sides) {
+      row[side] = own[side];
+      free[side] = at + 1;
+    }
+  });
+  return rows;
+}
+
+/** Returns the step whose details say most about the failure: the user's code that went wrong, if known. */
+export function firstSelection({ steps }: Explanation): Step | undefined {
+  const last = steps.at(-1);
+  if (last?.kind === 'violation' && last.column !== undefined) return last;
+  return steps.findLast((step) => step !== last && step.isEvidence === true && step.source !== undefined) ?? last;
+}
+
+/** Returns the time range of the steps. A final check is left out, because it runs long after them. */
+export function extentOf({ steps }: Explanation): { readonly startNs: number; readonly endNs: number } {
+  const causes = steps.filter((step) => step.kind !== 'violation' || step.column !== undefined);
+  const timesNs = (causes.length > 0 ? causes : steps).map(({ atNs }) => atNs);
+  return { startNs: Math.min(...timesNs), endNs: Math.max(...timesNs) };
+}
