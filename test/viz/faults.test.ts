@@ -112,3 +112,12 @@ describe('rare events', () => {
     expect(rare.get(1)?.drop.refs.length).toBe(0);
   });
 });
+
+it('ends a partition that is replaced by one of a single message type', () => {
+  const faults = [
+    { atNs: 1, kind: 'partition', from: [1], to: [2] },
+    { atNs: 5, kind: 'release', from: [1], to: [2] },
+    { atNs: 5, kind: 'partition', from: [1], to: [2], only: ['MsgApp'] },
+  ] as const;
+  expect(cutSpans(faults, etcdLanes(3), endNs)).toMatchObject([{ startNs: 1, endNs: 5 }]);
+});

@@ -64,16 +64,17 @@ export function cutSpans(
   const spans: CutSpan[] = [];
   let sinceNs = 0;
   let before = '';
+  let hasChanged = false;
   let open: Omit<CutSpan, 'startNs' | 'endNs'> | null = null;
   const close = (atNs: number): void => {
     if (open !== null && atNs > sinceNs) spans.push({ ...open, startNs: sinceNs, endNs: atNs });
   };
   faultSchedule.forEach((fault, i) => {
-    if (!changeLinks(links, fault, members)) return;
+    hasChanged = changeLinks(links, fault, members) || hasChanged;
     // The two directions of a partition are separate faults with the same time, so apply all of them before
     // describing the result.
-    const next = faultSchedule[i + 1];
-    if (next !== undefined && next.atNs === fault.atNs && isLinkKind(next.kind)) return;
+    if (!hasChanged || faultSchedule[i + 1]?.atNs === fault.atNs) return;
+    hasChanged = false;
     const described = describe(links, members, nameOf);
     const signature = described === null ? '' : described.label;
     if (signature === before) return;
@@ -84,10 +85,6 @@ export function cutSpans(
   });
   close(endOfRunNs);
   return spans;
-}
-
-function isLinkKind(kind: ScheduledFault['kind']): boolean {
-  return kind === 'partition' || kind === 'hold' || kind === 'release' || kind === 'heal';
 }
 
 const linkStride = 1024;
@@ -107,7 +104,7 @@ function changeLinks(links: Map<number, LinkState>, change: ScheduledFault, memb
       if (from === to || from > members || to > members) continue;
       const link = from * linkStride + to;
       if (change.kind === 'release') links.delete(link);
-      else links.set(link, change.kind);
+      else if (links.get(link) !== 'partition') links.set(link, change.kind);
     }
   }
   return true;

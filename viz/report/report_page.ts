@@ -79,7 +79,6 @@ function headline({ info }: RunModel, { violation, guarantee }: Explanation): HT
     location === undefined ? '' : `${location.file}:${location.line}`,
     translatedGuarantee({ id, guarantee }),
     others.size === 0 ? '' : t`also failed: ${[...others].join(', ')}`,
-    info.options.bugs.length === 0 ? '' : t`injected bug: ${info.options.bugs.join(', ')}`,
     info.input === undefined ? '' : t`input: ${info.input}`,
   ];
   return h(

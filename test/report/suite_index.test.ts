@@ -1,0 +1,74 @@
+import { execFile } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { recordOutcome, type TestOutcome } from '../../sim/api/suite_index.ts';
+import { project } from '../runtimes/node/project.ts';
+import { root } from '../tidy/sources.ts';
+
+const node = (folder: string, ...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, VITEST: undefined } });
+const pageOf = (folder: string): string => readFileSync(join(folder, 'runs/index.html'), 'utf8');
+
+/** Returns `STATUS NAME` for each test on the page. */
+function listed(folder: string): string[] {
+  const items = pageOf(folder).matchAll(/<li class="(\w+)">.*?class="name">(?:<a [^>]*>)?([^<]*)/g);
+  return [...items].map(([, status, name]) => `${status} ${name}`);
+}
+
+function record(folder: string, file: string, name: string, outcome: Partial<TestOutcome> = {}): void {
+  const test = { path: join(folder, file), name, occurrence: 1 };
+  recordOutcome(join(folder, 'runs'), test, { status: 'passed', summary: '', ...outcome });
+}
+
+it('lists the tests of a suite with failures first, and links to their reports', async () => {
+  const folder = project({
+    'a.test.mjs': `import { callback, simTest } from 'detcd';
+const base = { machines: { peer: callback(({ log }) => (log('up'), {})) }, nemesis: { faults: [] }, durationMs: 100, seeds: 1 };
+simTest('holds', { ...base, check: ({ logs }) => logs('up').length > 0 });
+simTest('holds', { ...base, check: ({ logs }) => logs('up').length > 0 });
+simTest('reads nothing', { ...base, check: ({ logs }) => logs('down').length === 0 });
+simTest('breaks', { ...base, check: () => false });`,
+  });
+  await expect(node(folder, 'a.test.mjs')).rejects.toThrow();
+  expect(listed(folder)).toEqual(['failed breaks', 'inconclusive reads nothing', 'passed holds', 'passed holds']);
+  expect(pageOf(folder)).toContain('href="./a.test.mjs/breaks-1/report.html"');
+});
+
+it('replaces an outcome, and drops those of a changed or deleted test file', () => {
+  const folder = project({ a: '1', b: '1', c: '1' });
+  for (const file of ['a', 'b', 'c']) record(folder, file, `in ${file}`, { status: 'failed' });
+  writeFileSync(join(folder, 'a'), '2');
+  rmSync(join(folder, 'b'));
+  writeFileSync(join(folder, 'runs/.tests/damaged.json'), '{');
+  record(folder, 'a', 'renamed');
+  expect(listed(folder)).toEqual(['failed in c', 'passed renamed']);
+  record(folder, 'c', 'in c');
+  expect(listed(folder)).toEqual(['passed renamed', 'passed in c']);
+  expect(readdirSync(join(folder, 'runs/.tests'))).toHaveLength(2);
+});
+
+it('loses no outcome when processes write at the same time', async () => {
+  const module = pathToFileURL(join(root, 'dist/sim/api/suite_index.js')).href;
+  const folder = project({
+    'write.mjs': `import { recordOutcome } from '${module}';
+for (let occurrence = 0; occurrence < 20; occurrence++)
+  recordOutcome('runs', { path: 'write.mjs', name: process.argv[2], occurrence }, { status: 'passed', summary: '' });`,
+  });
+  await Promise.all(['a', 'b', 'c'].map((name) => node(folder, 'write.mjs', name)));
+  expect(listed(folder)).toHaveLength(60);
+});
+
+it('keeps names and messages as text', () => {
+  const folder = project({ a: '' });
+  const hostile = '"><script>alert(1)</script>';
+  record(folder, 'a', hostile, { summary: hostile, report: join(folder, 'runs', hostile) });
+  expect(pageOf(folder)).not.toContain('<script');
+});
+
+it('does not fail a test if the index cannot be written', () => {
+  const folder = project({ a: '' });
+  mkdirSync(join(folder, 'runs/index.html'), { recursive: true });
+  expect(() => record(folder, 'a', 'passes')).not.toThrow();
+});

@@ -1,0 +1,36 @@
+import * as fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { verbatim } from '../../sim/base/message.ts';
+import type { AlignedRow, Explanation, Step } from '../../sim/trace/explanation.ts';
+import { reportRows } from '../../viz/report/rows.ts';
+
+/** Builds an explanation from one letter per aligned row: in the `f`ailing run, the `p`assing run or `b`oth. */
+function comparison(letters: readonly string[], differenceRow: number): Explanation {
+  const [steps, passing]: [Step[], Step[]] = [[], []];
+  const add = (to: Step[], atNs: number): number => to.push({ kind: 'log', column: 0, atNs, label: verbatim(''), events: [] }) - 1;
+  const rows = letters.map((letter, at): AlignedRow => ({
+    ...(letter === 'p' ? {} : { failing: add(steps, at) }),
+    ...(letter === 'f' ? {} : { passing: add(passing, at) }),
+    isSame: letter === 'b',
+  }));
+  const firstDifference = { row: differenceRow, label: verbatim('') };
+  return { steps, passing: { withoutFault: 0, steps: passing, rows, firstDifference } } as Partial<Explanation> as Explanation;
+}
+
+it('puts the unmatched steps of both runs side by side', () => {
+  const rows = reportRows(comparison(['b', 'f', 'f', 'p', 'b'], 1));
+  expect(rows.map(({ failing, passing }) => [failing?.atNs, passing?.atNs])).toEqual([[0, 0], [1, 3], [2, undefined], [4, 4]]);
+});
+
+it('keeps the order of both runs, their matched steps together, and one first difference', () => {
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom('f', 'p', 'b'), { minLength: 1 }), fc.nat(), (letters, number) => {
+      const explanation = comparison(letters, number % letters.length);
+      const rows = reportRows(explanation);
+      expect(rows.flatMap(({ failing }) => failing ?? [])).toEqual(explanation.steps);
+      expect(rows.flatMap(({ passing }) => passing ?? [])).toEqual(explanation.passing?.steps);
+      for (const { isSame, failing, passing } of rows) expect(isSame).toBe(failing?.atNs === passing?.atNs);
+      expect(rows.filter(({ isFirstDifference }) => isFirstDifference)).toHaveLength(1);
+    }),
+  );
+});
