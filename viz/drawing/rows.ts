@@ -39,7 +39,7 @@ const memberHeight = { min: 46, max: 128 };
  * A machine without Raft roles needs less height: only enough for its log output above its band and its disk
  * activity below.
  */
-const machineHeight = { min: 46, max: 64 };
+const machineHeight = { min: 46, max: 104 };
 const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
 const trackHeight = { min: 20, max: 30 };
@@ -156,7 +156,7 @@ function byMachine({ machines, operations }: RunModel): Map<number, LowerLane[]>
   let id = firstCallId;
   const lanesOf = (machine: number): LowerLane[] =>
     pack(operations, '', [...operations.rowsOf(machine)]).map((track) => ({
-      lane: { id: id--, kind: 'client', name: '' },
+      lane: { id: id--, kind: 'client', name: track.place === 0 ? t`calls` : '' },
       track,
     }));
   return new Map(machines.map((machine) => [machine.id, lanesOf(machine.id)]));

@@ -5,7 +5,7 @@ import { t, translatedMessage } from '../model/text.ts';
 
 /** Formats a virtual time to the millisecond, so that a column of times lines up. */
 export function formatStepTime(atNs: number): string {
-  return `${(Math.floor(atNs / 1e6) / 1000).toFixed(3)} s`;
+  return `${(atNs / 1e9).toFixed(3)} s`;
 }
 
 /** Returns the indexes of the columns that a step involves. For a message, the sender's comes first. */

@@ -49,7 +49,7 @@ export class SequenceDiagram {
         h('span', { title: name }, h('b', {}, name, lanes.length > 1 ? h('small', {}, ` \u00d7${lanes.length}`) : null)),
       ),
     );
-    const list = h('ol', { onkeydown: (event) => this.onKey(event as KeyboardEvent) }, ...this.rows.map((row) => this.row(row)));
+    const list = h('ol', { style: `--rows: ${this.rows.length}`, onkeydown: (event) => this.onKey(event as KeyboardEvent) }, ...this.rows.map((row) => this.row(row)));
     this.body = h('div', { class: 'sequence-body' }, layer, list);
     const isCompared = explanation.passing !== undefined;
     this.element = h(
@@ -121,7 +121,7 @@ export class SequenceDiagram {
   }
 
   private button(step: Step, run: string, ...children: readonly Child[]): HTMLElement {
-    const kinds = `step ${run} is-${step.kind} ${step.isEvidence === true ? 'is-evidence' : ''}`;
+    const kinds = `step ${run} is-${step.kind} ${step.isEvidence === true ? 'is-evidence' : ''} ${columnsOf(step).length === 0 ? 'is-global' : ''}`;
     const button = h('button', { type: 'button', class: kinds, onclick: () => this.choose(step) }, ...children);
     this.buttons.set(step, button);
     return button;
@@ -209,7 +209,7 @@ function faultBands({ step, top, bottom }: PlacedStep, placed: readonly PlacedSt
 
 /** Draws a message below its label, and its response below that. */
 function arrowsOf({ from, to, fate, reply }: MessageStep, xOf: (column: number) => number, labelBottom: number): Shape[] {
-  const y = Math.round(labelBottom) + 3.5;
+  const y = Math.round(labelBottom) + 4.5;
   if (from === to) return [{ kind: `arrow ${fate.status}`, path: `M${xOf(from)} ${y}h24v7h-22m5 -4l-5 4l5 4` }];
   return [
     ...arrow(xOf(from), xOf(to), y, fate.status),
@@ -224,7 +224,7 @@ function arrow(fromX: number, toX: number, y: number, status: MessageFate['statu
   const size = style === '' ? 4 : 3;
   const tip =
     status === 'lost'
-      ? `M${endX - 5} ${y - 5}l10 10m0 -10l-10 10`
+      ? `M${endX - 4} ${y - 4}l8 8m0 -8l-8 8`
       : `M${endX} ${y}l${-2 * size * direction} ${-size}v${2 * size}Z`;
   return [
     { kind: `arrow ${status} ${style}`, path: `M${fromX} ${y}H${endX}` },
