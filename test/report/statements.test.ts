@@ -31,7 +31,9 @@ const raftTerms = /\b(?:term|follower|leader|candidate|commit|entries|index|revi
 function checkMachines(model: RunModel): void {
   const { trace, info, durationNs } = model;
   for (const { id, service } of model.machines) {
-    const own = [...eventsOf(trace, 'boot', 'crash', 'failed', 'stopped', 'pause', 'resume', 'role')].filter((event) => trace.lanes[event] === id);
+    const own = [...eventsOf(trace, 'boot', 'crash', 'failed', 'stopped', 'pause', 'resume', 'role')].filter(
+      (event) => trace.lanes[event] === id,
+    );
     let [isUp, isPaused, isClean, hasRole] = [false, false, false, false];
     own.forEach((event, at) => {
       const kind = trace.kinds[event];
@@ -41,9 +43,17 @@ function checkMachines(model: RunModel): void {
       else [isUp, isPaused, isClean] = [false, false, kind === Kind.stopped];
       const atNs = trace.timesNs[event] as number;
       if (atNs === (trace.timesNs[own[at + 1] ?? -1] ?? durationNs)) return;
-      const running = hasRole ? /^it is (?:follower|leader|learner|(?:pre-)?candidate)/ : /^it is running for/;
+      const running = hasRole
+        ? /^it is (?:follower|leader|learner|(?:pre-)?candidate)/
+        : /^it is running for/;
       const down = isClean ? /^it is (?:stopped|exited with 0) for/ : /^it (?:is down for|has not started)/;
-      const expected = isUp ? (isPaused ? /^it is paused for/ : running) : isPaused ? /^it is (?:paused|down|stopped|exited)/ : down;
+      const expected = isUp
+        ? isPaused
+          ? /^it is paused for/
+          : running
+        : isPaused
+          ? /^it is (?:paused|down|stopped|exited)/
+          : down;
       const stated = describeSpan(model, id, atNs, 'it');
       expect(stated, `${info.lanes[id]?.name} at event ${event}`).toMatch(expected);
       if (service !== 'etcd') expect(stated).not.toMatch(/\bterm\b|epoch 0/);
@@ -59,30 +69,45 @@ function checkOperations(model: RunModel): void {
     const stated = describeRequestAndResult(model, operations.byId(id) as ReturnType<typeof operations.at>);
     const end = returns.get(id);
     expect(/, no response(?:;|$)/.test(stated), stated).toBe(end === undefined);
-    if (end !== undefined) expect(/: (?:failed|unknown)\b/.test(stated), stated).toBe(trace.arg(end, argument('return', 'status')) !== 0);
+    if (end !== undefined)
+      expect(/: (?:failed|unknown)\b/.test(stated), stated).toBe(
+        trace.arg(end, argument('return', 'status')) !== 0,
+      );
   }
 }
 
 /** No message crosses a partition that is drawn, and no partition is drawn after a heal. */
 function checkPartitions({ trace, cuts }: RunModel): void {
-  const cutAt = (event: number) => cuts.find(({ startNs, endNs }) => startNs < (trace.timesNs[event] as number) && (trace.timesNs[event] as number) < endNs);
+  const cutAt = (event: number) =>
+    cuts.find(
+      ({ startNs, endNs }) =>
+        startNs < (trace.timesNs[event] as number) && (trace.timesNs[event] as number) < endNs,
+    );
   for (const event of eventsOf(trace, 'deliver')) {
     const cut = cutAt(event);
-    if (cut === undefined || cut !== cutAt(trace.causes[event] as number) || cut.label.includes('held')) continue;
-    const [from, to] = [trace.arg(event, 0), trace.lanes[event] as number].map((lane) => cut.groups.findIndex((group) => group.includes(lane)));
+    if (cut === undefined || cut !== cutAt(trace.causes[event] as number) || cut.label.includes('held'))
+      continue;
+    const [from, to] = [trace.arg(event, 0), trace.lanes[event] as number].map((lane) =>
+      cut.groups.findIndex((group) => group.includes(lane)),
+    );
     if (from !== -1 && to !== -1) expect(from, `event ${event} crosses ${cut.label}`).toBe(to);
   }
-  for (const event of eventsOf(trace, 'fault')) if (trace.text(event, 0) === '{"kind":"heal"}') expect(cutAt(event)).toBeUndefined();
+  for (const event of eventsOf(trace, 'fault'))
+    if (trace.text(event, 0) === '{"kind":"heal"}') expect(cutAt(event)).toBeUndefined();
 }
 
 /** The events of a machine that has no role are never described in Raft's terms. */
 function checkVocabulary(model: RunModel): void {
   const { trace } = model;
   const withRoles = new Set([...eventsOf(trace, 'role')].map((event) => trace.lanes[event]));
-  const plain = new Set(model.machines.filter(({ id, service }) => service !== 'etcd' && !withRoles.has(id)).map(({ id }) => id));
+  const plain = new Set(
+    model.machines.filter(({ id, service }) => service !== 'etcd' && !withRoles.has(id)).map(({ id }) => id),
+  );
   for (let event = 0; event < trace.length; event++) {
     if (!plain.has(trace.lanes[event] as number)) continue;
-    expect(`${describeTraceEvent(model, event)} ${argumentRows(model, event).flat().join(' ')}`).not.toMatch(raftTerms);
+    expect(`${describeTraceEvent(model, event)} ${argumentRows(model, event).flat().join(' ')}`).not.toMatch(
+      raftTerms,
+    );
   }
 }
 
@@ -116,13 +141,20 @@ describe('under random faults', () => {
 describe('a run of Node programs', () => {
   const lostResponse = (env: Record<string, string> = {}): RunModel =>
     modelOf(
-      simulated(shop, (node) => ({ machines: { counter: node('counter.mjs', { env }), buyer: node('buyer.mjs') }, durationMs: 1500 }), {
-        faultSchedule: [
-          { atNs: 7e8, kind: 'partition', from: [1], to: [2] },
-          { atNs: 7e8, kind: 'clockFreeze', member: 1 },
-          { atNs: 15e8, kind: 'note', text: 'at the same time as the heal' },
-        ],
-      }),
+      simulated(
+        shop,
+        (node) => ({
+          machines: { counter: node('counter.mjs', { env }), buyer: node('buyer.mjs') },
+          durationMs: 1500,
+        }),
+        {
+          faultSchedule: [
+            { atNs: 7e8, kind: 'partition', from: [1], to: [2] },
+            { atNs: 7e8, kind: 'clockFreeze', member: 1 },
+            { atNs: 15e8, kind: 'note', text: 'at the same time as the heal' },
+          ],
+        },
+      ),
     );
 
   it('ends its faults with the recovery phase, and shows a normal exit and a timeout as such', () => {
@@ -142,12 +174,21 @@ describe('a run of Node programs', () => {
   });
 
   it('shows a put to etcd as answered', () => {
-    const model = modelOf(simulated({ 'writer.mjs': writer }, (node) => ({ machines: { etcd: etcd({ members: 1 }), writer: node('writer.mjs') }, durationMs: 1000 })));
-    expect(describeRequestAndResult(model, model.operations.at(0))).toMatch(/put colour = green: \w+, after [\d.]+ ms/);
+    const model = modelOf(
+      simulated({ 'writer.mjs': writer }, (node) => ({
+        machines: { etcd: etcd({ members: 1 }), writer: node('writer.mjs') },
+        durationMs: 1000,
+      })),
+    );
+    expect(describeRequestAndResult(model, model.operations.at(0))).toMatch(
+      /put colour = green: \w+, after [\d.]+ ms/,
+    );
   });
 });
 
 it('shows the message and the own fields of a JSON log line', () => {
-  expect(formatLogLine('{"level":30,"time":1,"pid":7,"hostname":"bank","order":"a1","msg":"paid"}')).toBe('paid order=a1');
+  expect(formatLogLine('{"level":30,"time":1,"pid":7,"hostname":"bank","order":"a1","msg":"paid"}')).toBe(
+    'paid order=a1',
+  );
   for (const line of ['{"level":30', '{"a":1}', 'paid { order: 1 }']) expect(formatLogLine(line)).toBe(line);
 });

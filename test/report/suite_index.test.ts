@@ -8,7 +8,8 @@ import { recordOutcome, type TestOutcome } from '../../sim/api/suite_index.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 
-const node = (folder: string, ...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, VITEST: undefined } });
+const node = (folder: string, ...args: string[]) =>
+  promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, VITEST: undefined } });
 const pageOf = (folder: string): string => readFileSync(join(folder, 'runs/index.html'), 'utf8');
 
 /** Returns `STATUS NAME` for each test on the page. */
@@ -32,7 +33,12 @@ simTest('reads nothing', { ...base, check: ({ logs }) => logs('down').length ===
 simTest('breaks', { ...base, check: () => false });`,
   });
   await expect(node(folder, 'a.test.mjs')).rejects.toThrow();
-  expect(listed(folder)).toEqual(['failed breaks', 'inconclusive reads nothing', 'passed holds', 'passed holds']);
+  expect(listed(folder)).toEqual([
+    'failed breaks',
+    'inconclusive reads nothing',
+    'passed holds',
+    'passed holds',
+  ]);
   expect(pageOf(folder)).toContain('href="./a.test.mjs/breaks-1/report.html"');
 });
 

@@ -7,19 +7,28 @@ import { reportRows } from '../../viz/report/rows.ts';
 /** Builds an explanation from one letter per aligned row: in the `f`ailing run, the `p`assing run or `b`oth. */
 function comparison(letters: readonly string[], differenceRow: number): Explanation {
   const [steps, passing]: [Step[], Step[]] = [[], []];
-  const add = (to: Step[], atNs: number): number => to.push({ kind: 'log', column: 0, atNs, label: verbatim(''), events: [] }) - 1;
+  const add = (to: Step[], atNs: number): number =>
+    to.push({ kind: 'log', column: 0, atNs, label: verbatim(''), events: [] }) - 1;
   const rows = letters.map((letter, at): AlignedRow => ({
     ...(letter === 'p' ? {} : { failing: add(steps, at) }),
     ...(letter === 'f' ? {} : { passing: add(passing, at) }),
     isSame: letter === 'b',
   }));
   const firstDifference = { row: differenceRow, label: verbatim('') };
-  return { steps, passing: { withoutFault: 0, steps: passing, rows, firstDifference } } as Partial<Explanation> as Explanation;
+  return {
+    steps,
+    passing: { withoutFault: 0, steps: passing, rows, firstDifference },
+  } as Partial<Explanation> as Explanation;
 }
 
 it('puts the unmatched steps of both runs side by side', () => {
   const rows = reportRows(comparison(['b', 'f', 'f', 'p', 'b'], 1));
-  expect(rows.map(({ failing, passing }) => [failing?.atNs, passing?.atNs])).toEqual([[0, 0], [1, 3], [2, undefined], [4, 4]]);
+  expect(rows.map(({ failing, passing }) => [failing?.atNs, passing?.atNs])).toEqual([
+    [0, 0],
+    [1, 3],
+    [2, undefined],
+    [4, 4],
+  ]);
 });
 
 it('keeps the order of both runs, their matched steps together, and one first difference', () => {

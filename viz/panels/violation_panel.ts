@@ -22,7 +22,10 @@ export function violationPanel(session: Session): HTMLElement | null {
 }
 
 function content(session: Session): Child[] {
-  const { verdict: { violations }, explanation } = session.model.info;
+  const {
+    verdict: { violations },
+    explanation,
+  } = session.model.info;
   const at = Math.max(0, session.violation);
   const shown = violations[at] as Violation;
   return [
@@ -41,7 +44,9 @@ function content(session: Session): Child[] {
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
-    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportLink(new URL(location.href)) }, t`Report`),
+    explanation === undefined
+      ? null
+      : h('a', { class: 'plain to-report', href: reportLink(new URL(location.href)) }, t`Report`),
     h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
   ];
 }

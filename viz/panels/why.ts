@@ -79,7 +79,10 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const { explanation } = model.info;
   if (explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs)
     return explanation.steps.flatMap((step) =>
-      step.events.slice(0, 1).filter((event) => event >= 0 && event < trace.length).map((event) => ({ event, description: describeStep(explanation, step) })),
+      step.events
+        .slice(0, 1)
+        .filter((event) => event >= 0 && event < trace.length)
+        .map((event) => ({ event, description: describeStep(explanation, step) })),
     );
   const operations = violation.operations
     .slice(0, listedMax)

@@ -25,7 +25,9 @@ export function describePlace({ columns }: Explanation, step: Step): string {
 export function describeFate({ status, note, arrivedNs }: MessageFate, sentNs: number): string {
   if (status === 'delivered') return '';
   if (note !== undefined) return translatedMessage(note);
-  return arrivedNs === undefined ? t`never arrived` : t`arrived after ${formatShortDuration(arrivedNs - sentNs)}`;
+  return arrivedNs === undefined
+    ? t`never arrived`
+    : t`arrived after ${formatShortDuration(arrivedNs - sentNs)}`;
 }
 
 /** Describes a step in one line, with its place and its outcome. */
@@ -35,12 +37,21 @@ export function describeStep(explanation: Explanation, step: Step): string {
   if (step.kind === 'message') {
     parts.push(describeFate(step.fate, step.atNs));
     if (step.reply !== undefined)
-      parts.push(t`response: ${translatedMessage(step.reply.label)}`, describeFate(step.reply.fate, step.atNs));
+      parts.push(
+        t`response: ${translatedMessage(step.reply.label)}`,
+        describeFate(step.reply.fate, step.atNs),
+      );
   }
   return parts.filter((part) => part !== '').join('; ');
 }
 
 /** Describes how long a fault lasted, or returns '' if it has no end. */
-export function describeFaultDuration({ atNs, endNs }: { readonly atNs: number; readonly endNs?: number }): string {
+export function describeFaultDuration({
+  atNs,
+  endNs,
+}: {
+  readonly atNs: number;
+  readonly endNs?: number;
+}): string {
   return endNs === undefined || endNs === atNs ? '' : t`for ${formatShortDuration(endNs - atNs)}`;
 }

@@ -26,7 +26,11 @@ export function faultSummary(explanation: Explanation): HTMLElement {
         {},
         h('b', {}, translatedMessage(fault.label)),
         ' ',
-        h('span', { class: 'quiet' }, `${t`at ${formatStepTime(fault.atNs)}`} ${describeFaultDuration(fault)}`),
+        h(
+          'span',
+          { class: 'quiet' },
+          `${t`at ${formatStepTime(fault.atNs)}`} ${describeFaultDuration(fault)}`,
+        ),
       ),
     ),
   );
@@ -38,12 +42,28 @@ export function faultSummary(explanation: Explanation): HTMLElement {
       'h2',
       {},
       shrunk?.isMinimal === true ? t`Necessary faults` : t`Faults`,
-      shrunk === undefined || shrunk.faultsBefore <= faults.length ? null : h('span', { class: 'quiet' }, ' ', t`shrunk from ${shrunk.faultsBefore}`),
+      shrunk === undefined || shrunk.faultsBefore <= faults.length
+        ? null
+        : h('span', { class: 'quiet' }, ' ', t`shrunk from ${shrunk.faultsBefore}`),
     ),
     items.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
-    passing?.firstDifference === undefined ? null : h('p', {}, h('span', { class: 'quiet' }, t`First difference:`, ' '), translatedMessage(passing.firstDifference.label)),
-    window === undefined ? null : h('figure', { class: 'fault-window' }, h('figcaption', {}, translatedMessage(window.label)), windowChart(window)),
+    passing?.firstDifference === undefined
+      ? null
+      : h(
+          'p',
+          {},
+          h('span', { class: 'quiet' }, t`First difference:`, ' '),
+          translatedMessage(passing.firstDifference.label),
+        ),
+    window === undefined
+      ? null
+      : h(
+          'figure',
+          { class: 'fault-window' },
+          h('figcaption', {}, translatedMessage(window.label)),
+          windowChart(window),
+        ),
   );
 }
 

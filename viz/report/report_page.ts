@@ -31,7 +31,12 @@ export function reportPage(model: RunModel, explanation: Explanation, theme: The
   const linkTo = ({ events: [event], atNs }: Step): HTMLElement | null => {
     if (event === undefined) return null;
     const eventNs = model.trace.timesNs[event] ?? atNs;
-    const window = windowAround(Math.min(startNs, eventNs), Math.max(endNs, eventNs), model.durationNs, windowNsMin);
+    const window = windowAround(
+      Math.min(startNs, eventNs),
+      Math.max(endNs, eventNs),
+      model.durationNs,
+      windowNsMin,
+    );
     return h('a', { href: timelineLink(new URL(location.href), window, event) }, t`In the timeline`);
   };
   const details = h('section', { class: 'step-details', 'aria-label': t`Selected step`, tabindex: 0 });
@@ -63,7 +68,11 @@ export function reportPage(model: RunModel, explanation: Explanation, theme: The
       h(
         'div',
         { class: 'buttons' },
-        h('a', { class: 'to-timeline', href: timelineLink(new URL(location.href), fitted) }, t`Full timeline`),
+        h(
+          'a',
+          { class: 'to-timeline', href: timelineLink(new URL(location.href), fitted) },
+          t`Full timeline`,
+        ),
         languageSwitch(),
         button('\u25d0', t`Light or dark`, () => theme.toggle()),
       ),
@@ -85,6 +94,11 @@ function headline({ info }: RunModel, { violation, guarantee }: Explanation): HT
     'section',
     { class: 'report-headline', 'aria-label': t`Violation` },
     h('p', { class: 'report-message' }, translatedMessage(violation)),
-    h('p', { class: 'report-property' }, h('code', {}, id), ...notes.filter((note) => note !== '').map((note) => ` \u00b7 ${note}`)),
+    h(
+      'p',
+      { class: 'report-property' },
+      h('code', {}, id),
+      ...notes.filter((note) => note !== '').map((note) => ` \u00b7 ${note}`),
+    ),
   );
 }

@@ -25,7 +25,8 @@ export interface ReportRow {
 
 /** Returns the rows of the diagram, from top to bottom. */
 export function reportRows({ steps, passing }: Explanation): ReportRow[] {
-  if (passing === undefined) return steps.map((failing) => ({ failing, isSame: false, isFirstDifference: false }));
+  if (passing === undefined)
+    return steps.map((failing) => ({ failing, isSame: false, isFirstDifference: false }));
   const rows: ReportRow[] = [];
   // The first row that can still take a step of each run without breaking that run's order.
   const free = { failing: 0, passing: 0 };
@@ -50,7 +51,9 @@ export function reportRows({ steps, passing }: Explanation): ReportRow[] {
 export function firstSelection({ steps }: Explanation): Step | undefined {
   const last = steps.at(-1);
   if (last?.kind === 'violation' && last.column !== undefined) return last;
-  return steps.findLast((step) => step !== last && step.isEvidence === true && step.source !== undefined) ?? last;
+  return (
+    steps.findLast((step) => step !== last && step.isEvidence === true && step.source !== undefined) ?? last
+  );
 }
 
 /** Returns the time range of the steps. A final check is left out, because it runs long after them. */

@@ -9,7 +9,13 @@ import { scalePoint, select, type Selection } from 'd3';
 import type { Explanation, MessageFate, MessageStep, Step } from '../../sim/trace/explanation.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { columnsOf, describeFate, describeFaultDuration, describePlace, formatStepTime } from './describe_step.ts';
+import {
+  columnsOf,
+  describeFate,
+  describeFaultDuration,
+  describePlace,
+  formatStepTime,
+} from './describe_step.ts';
 import { type ReportRow, reportRows } from './rows.ts';
 
 /** A step of the failing run, with the pixels that its button occupies in the SVG layer. */
@@ -46,10 +52,18 @@ export class SequenceDiagram {
       'div',
       { class: 'sequence-columns' },
       ...explanation.columns.map(({ name, lanes }) =>
-        h('span', { title: name }, h('b', {}, name, lanes.length > 1 ? h('small', {}, ` \u00d7${lanes.length}`) : null)),
+        h(
+          'span',
+          { title: name },
+          h('b', {}, name, lanes.length > 1 ? h('small', {}, ` \u00d7${lanes.length}`) : null),
+        ),
       ),
     );
-    const list = h('ol', { style: `--rows: ${this.rows.length}`, onkeydown: (event) => this.onKey(event as KeyboardEvent) }, ...this.rows.map((row) => this.row(row)));
+    const list = h(
+      'ol',
+      { style: `--rows: ${this.rows.length}`, onkeydown: (event) => this.onKey(event as KeyboardEvent) },
+      ...this.rows.map((row) => this.row(row)),
+    );
     this.body = h('div', { class: 'sequence-body' }, layer, list);
     const isCompared = explanation.passing !== undefined;
     this.element = h(
@@ -59,7 +73,15 @@ export class SequenceDiagram {
         'div',
         { class: 'sequence-head' },
         this.heads,
-        isCompared ? h('p', { class: 'passing-head' }, explanation.faults.length > 1 ? t`Without fault ${(explanation.passing?.withoutFault ?? 0) + 1}` : t`Without the fault`) : null,
+        isCompared
+          ? h(
+              'p',
+              { class: 'passing-head' },
+              explanation.faults.length > 1
+                ? t`Without fault ${(explanation.passing?.withoutFault ?? 0) + 1}`
+                : t`Without the fault`,
+            )
+          : null,
       ),
       this.body,
     );
@@ -85,13 +107,18 @@ export class SequenceDiagram {
   }
 
   private onKey(event: KeyboardEvent): void {
-    const at = this.rows.findIndex((row) => [row.failing, row.passing].some((step) => step && this.buttons.get(step) === event.target));
+    const at = this.rows.findIndex((row) =>
+      [row.failing, row.passing].some((step) => step && this.buttons.get(step) === event.target),
+    );
     const row = this.rows[at];
     if (row === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
-    const side = row.failing !== undefined && this.buttons.get(row.failing) === event.target ? 'failing' : 'passing';
+    const side =
+      row.failing !== undefined && this.buttons.get(row.failing) === event.target ? 'failing' : 'passing';
     const steps = (rows: readonly ReportRow[]): Step[] => rows.flatMap((each) => each[side] ?? []);
     const nearest = (other: typeof side): Step | undefined =>
-      [...this.rows.slice(at), ...this.rows.slice(0, at).toReversed()].find((each) => each[other] !== undefined)?.[other];
+      [...this.rows.slice(at), ...this.rows.slice(0, at).toReversed()].find(
+        (each) => each[other] !== undefined,
+      )?.[other];
     const targets: Readonly<Record<string, Step | undefined>> = {
       ArrowDown: steps(this.rows.slice(at + 1))[0],
       ArrowUp: steps(this.rows.slice(0, at)).at(-1),
@@ -109,11 +136,14 @@ export class SequenceDiagram {
   // --- The rows
 
   private row({ failing, passing, isSame, isFirstDifference }: ReportRow): HTMLElement {
-    const isVerdict = failing?.kind === 'violation' && passing === undefined && this.explanation.passing !== undefined;
+    const isVerdict =
+      failing?.kind === 'violation' && passing === undefined && this.explanation.passing !== undefined;
     return h(
       'li',
       { class: `${isSame ? 'same' : ''} ${isFirstDifference ? 'first-difference' : ''}` },
-      failing === undefined ? null : this.button(failing, 'failing', h('time', {}, formatStepTime(failing.atNs)), this.label(failing)),
+      failing === undefined
+        ? null
+        : this.button(failing, 'failing', h('time', {}, formatStepTime(failing.atNs)), this.label(failing)),
       isFirstDifference ? h('span', { class: 'difference-mark' }, t`first difference`) : null,
       passing === undefined ? null : this.button(passing, 'passing', ...this.passingLabel(passing, isSame)),
       isVerdict ? h('p', { class: 'passing-verdict' }, t`\u2713 passes`) : null,
@@ -122,7 +152,11 @@ export class SequenceDiagram {
 
   private button(step: Step, run: string, ...children: readonly Child[]): HTMLElement {
     const kinds = `step ${run} is-${step.kind} ${step.isEvidence === true ? 'is-evidence' : ''} ${columnsOf(step).length === 0 ? 'is-global' : ''}`;
-    const button = h('button', { type: 'button', class: kinds, onclick: () => this.choose(step) }, ...children);
+    const button = h(
+      'button',
+      { type: 'button', class: kinds, onclick: () => this.choose(step) },
+      ...children,
+    );
     this.buttons.set(step, button);
     return button;
   }
@@ -130,7 +164,8 @@ export class SequenceDiagram {
   private label(step: Step): HTMLElement {
     const tags: Partial<Record<Step['kind'], string>> = { log: t`log`, file: t`disk`, violation: '\u2717' };
     const isNumbered = this.explanation.faults.length > 1;
-    const tag = step.kind === 'fault' ? (isNumbered ? t`fault ${step.fault + 1}` : t`fault`) : tags[step.kind];
+    const tag =
+      step.kind === 'fault' ? (isNumbered ? t`fault ${step.fault + 1}` : t`fault`) : tags[step.kind];
     return h(
       'span',
       { class: 'step-label' },
@@ -183,19 +218,32 @@ export class SequenceDiagram {
 /** Renders a step's label. A message's is followed by its response and by what the network did. */
 function textOf(step: Step): Child[] {
   const text = h('bdi', { class: 'step-text' }, translatedMessage(step.label));
-  if (step.kind === 'fault') return [text, ' ', h('span', { class: 'step-duration' }, describeFaultDuration(step))];
+  if (step.kind === 'fault')
+    return [text, ' ', h('span', { class: 'step-duration' }, describeFaultDuration(step))];
   if (step.kind !== 'message') return [text];
   const note = (fate: MessageFate): Child =>
-    fate.status === 'delivered' ? null : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate, step.atNs)}`);
+    fate.status === 'delivered'
+      ? null
+      : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate, step.atNs)}`);
   const { reply } = step;
   if (reply === undefined) return [text, note(step.fate)];
-  return [text, note(step.fate), h('span', { class: 'step-reply' }, ' \u21d2 ', h('bdi', {}, translatedMessage(reply.label))), note(reply.fate)];
+  return [
+    text,
+    note(step.fate),
+    h('span', { class: 'step-reply' }, ' \u21d2 ', h('bdi', {}, translatedMessage(reply.label))),
+    note(reply.fate),
+  ];
 }
 
 const bandWidth = 18;
 
 /** Shades the lifelines that a fault affects, down to the last step before its repair. */
-function faultBands({ step, top, bottom }: PlacedStep, placed: readonly PlacedStep[], xOf: (column: number) => number, height: number): Shape[] {
+function faultBands(
+  { step, top, bottom }: PlacedStep,
+  placed: readonly PlacedStep[],
+  xOf: (column: number) => number,
+  height: number,
+): Shape[] {
   if (step.kind !== 'fault' || step.endNs === undefined) return [];
   const { endNs } = step;
   const after = placed.find((each) => each.top > top && each.step.atNs >= endNs);
@@ -208,9 +256,14 @@ function faultBands({ step, top, bottom }: PlacedStep, placed: readonly PlacedSt
 }
 
 /** Draws a message below its label, and its response below that. */
-function arrowsOf({ from, to, fate, reply }: MessageStep, xOf: (column: number) => number, labelBottom: number): Shape[] {
+function arrowsOf(
+  { from, to, fate, reply }: MessageStep,
+  xOf: (column: number) => number,
+  labelBottom: number,
+): Shape[] {
   const y = Math.round(labelBottom) + 4.5;
-  if (from === to) return [{ kind: `arrow ${fate.status}`, path: `M${xOf(from)} ${y}h24v7h-22m5 -4l-5 4l5 4` }];
+  if (from === to)
+    return [{ kind: `arrow ${fate.status}`, path: `M${xOf(from)} ${y}h24v7h-22m5 -4l-5 4l5 4` }];
   return [
     ...arrow(xOf(from), xOf(to), y, fate.status),
     ...(reply === undefined ? [] : arrow(xOf(to), xOf(from), y + 7, reply.fate.status, 'reply')),
@@ -220,7 +273,8 @@ function arrowsOf({ from, to, fate, reply }: MessageStep, xOf: (column: number) 
 /** Draws one arrow. A lost message ends in a cross, short of its receiver. */
 function arrow(fromX: number, toX: number, y: number, status: MessageFate['status'], style = ''): Shape[] {
   const direction = Math.sign(toX - fromX);
-  const endX = status === 'lost' ? toX - direction * Math.min(48, Math.abs(toX - fromX) / 3) : toX - direction;
+  const endX =
+    status === 'lost' ? toX - direction * Math.min(48, Math.abs(toX - fromX) / 3) : toX - direction;
   const size = style === '' ? 4 : 3;
   const tip =
     status === 'lost'

@@ -13,7 +13,9 @@ import { describeFate, describePlace } from './describe_step.ts';
 /** Renders the details of a step of the failing or the passing run. `link` leads to it in the timeline. */
 export function stepDetails(explanation: Explanation, step: Step, link: Child): Child[] {
   const run = explanation.steps.includes(step) ? '' : t`passing run`;
-  const place = [run, formatVirtualTime(step.atNs), describePlace(explanation, step)].filter((part) => part !== '');
+  const place = [run, formatVirtualTime(step.atNs), describePlace(explanation, step)].filter(
+    (part) => part !== '',
+  );
   return [
     h(
       'div',
@@ -54,7 +56,16 @@ function contentOf({ violation }: Explanation, step: Step): Child[] {
       return [];
     case 'violation':
       if (violation.details.length === 0) return [];
-      return [section(t`Why`, h('ul', { class: 'reasons' }, ...violation.details.map((line) => h('li', {}, translatedMessage(line)))))];
+      return [
+        section(
+          t`Why`,
+          h(
+            'ul',
+            { class: 'reasons' },
+            ...violation.details.map((line) => h('li', {}, translatedMessage(line))),
+          ),
+        ),
+      ];
     default:
       return [
         step.fields === undefined || step.fields.length === 0 ? null : section(t`Fields`, facts(step.fields)),
@@ -74,11 +85,22 @@ export function sourceSection({ file, line, firstLine, lines }: SourceExcerpt): 
       h('span', {}, text.slice(indent)),
     ),
   );
-  return h('section', { class: 'part' }, h('h3', { class: 'source-name' }, `${file}:${line}`), rows.length === 0 ? null : h('pre', { class: 'source' }, ...rows));
+  return h(
+    'section',
+    { class: 'part' },
+    h('h3', { class: 'source-name' }, `${file}:${line}`),
+    rows.length === 0 ? null : h('pre', { class: 'source' }, ...rows),
+  );
 }
 
 /** Renders the request and the response of a call, as far as they are known. */
-export function payloadSections({ request, response }: { readonly request?: Payload; readonly response?: Payload }): Child[] {
+export function payloadSections({
+  request,
+  response,
+}: {
+  readonly request?: Payload;
+  readonly response?: Payload;
+}): Child[] {
   return [request && payloadSection(t`Request`, request), response && payloadSection(t`Response`, response)];
 }
 
@@ -101,7 +123,9 @@ const oneLineMax = 44;
 function indented(body: string): string {
   try {
     const value: unknown = JSON.parse(body);
-    return body.length > oneLineMax && JSON.stringify(value) === body.trim() ? JSON.stringify(value, null, 2) : body;
+    return body.length > oneLineMax && JSON.stringify(value) === body.trim()
+      ? JSON.stringify(value, null, 2)
+      : body;
   } catch {
     return body;
   }
