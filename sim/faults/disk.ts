@@ -4,7 +4,7 @@
  * log, and how much damage a run may have.
  */
 import * as z from 'zod';
-import { nsPerMs, sectorBytes } from '../../core/limits.ts';
+import { nsPerMs, nsPerSecond, sectorBytes } from '../../core/limits.ts';
 import { checkInput, wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import {
@@ -181,6 +181,7 @@ const settingsSchema: z.ZodType<DiskFaultSettings> = z.strictObject(
   ),
 );
 
+const readDelayNsMax = 10 * nsPerSecond;
 const byteLimit = z.union([z.number().min(0), z.literal(Infinity)]);
 
 /**
@@ -191,6 +192,7 @@ const settingsInputSchema = z
   .strictObject(
     Object.fromEntries(
       Object.entries(noDiskFaults()).map(([name, off]) => {
+        if (name === 'readDelayNs') return [name, wholeNumber(0, readDelayNsMax)];
         if (typeof off === 'number') return [name, off === Infinity ? byteLimit : per10k];
         return [name, typeof off === 'string' ? z.string() : z.boolean()];
       }),
@@ -214,7 +216,7 @@ function kindsOf(faults: DiskFaultSettings, policy: DiskPolicy): DamageKind[] {
   if (set.bitRotPer10k > 0) kinds.push('bitRot');
   const media = set.misdirectPer10k > 0 || set.staleReadPer10k > 0 || set.bitRotPer10k > 0;
   if (media && corruptionKind(set.mediaUnder, policy) === 'stateRot') kinds.push('stateRot');
-  if (set.bytesPerSecond !== Infinity) kinds.push('slow');
+  if (set.bytesPerSecond !== Infinity || set.readDelayNs > 0) kinds.push('slow');
   return kinds;
 }
 
@@ -240,6 +242,10 @@ function describeSettings(faults: DiskFaultSettings): StructuredMessage[] {
       msg('fault/rot-per-sync', '{share} bit rot per sync', { share: formatPercent(bitRotPer10k) }),
     bytesPerSecond !== undefined &&
       msg('fault/bandwidth', '{bytesPerSecond} bytes per second', { bytesPerSecond }),
+    faults.readDelayNs !== undefined &&
+      msg('fault/slow-reads', 'reads take {time}', { time: formatShortDuration(faults.readDelayNs) }),
+    faults.openFilesMax !== undefined &&
+      msg('fault/open-files-max', 'at most {count} open files', { count: faults.openFilesMax }),
   ].filter((each) => each !== false);
 }
 

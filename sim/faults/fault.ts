@@ -305,6 +305,8 @@ export interface DiskView {
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
+  /** Whether a program has ever opened a file on this disk. Slow reads and `openFilesMax` affect no others. */
+  readonly hasOpenedFiles: boolean;
   /** Whether the disk has writes that a power loss could lose. */
   hasUnsynced(): boolean;
   /** Returns the files that have durable contents, sorted by path. */

@@ -8,7 +8,8 @@
  *     process exit              pending syncs complete without a callback (`abandonSyncs`), and the next
  *                               process sees the same page cache
  *
- * files.ts stores the contents. faults.ts has the fault model.
+ * files.ts stores the contents. faults.ts has the fault model. The methods of the `Disk` port take paths. Those
+ * that take a node are for filesystem.ts, whose open files can have several names or none.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
@@ -28,6 +29,7 @@ import {
   type CopyNode,
   type NameChange,
   Namespace,
+  type Node,
   nodeCopier,
   type Ranges,
   rangesBytes,
@@ -75,6 +77,8 @@ export class VirtualDisk implements Disk {
   hidesLoss = false;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   hasLied = false;
+  /** Whether a process has ever opened a file on this disk through a `FileSystem`. */
+  hasOpenedFiles = false;
   private readonly host: DiskHost;
   private readonly random: RandomStream;
   private readonly faultStreams: FaultStreams;
@@ -96,24 +100,53 @@ export class VirtualDisk implements Disk {
     if (offsetBytes < 0 || !Number.isSafeInteger(offsetBytes))
       throw new AssertionError(`cannot write to ${path} at the invalid offset ${offsetBytes}`);
     const file = this.names.file(path) ?? this.names.add(path, new VirtualFile());
+    const error = this.writeFile(file, path, offsetBytes, written);
+    if (error !== null) file.writeError = error;
+  }
+
+  /** Writes all bytes or none, and returns the error, if any. `path` names the file in the trace. */
+  writeFile(
+    file: VirtualFile,
+    path: string,
+    offsetBytes: number,
+    written: Uint8Array | BytesOnDemand,
+  ): DiskErrorCode | null {
     if (this.faultStreams.hits('write error', this.faults.writeErrorPer10k)) {
-      file.writeError = 'EIO';
       this.fault('write error', path, offsetBytes, written.length);
-      return;
+      return 'EIO';
     }
     const growth = written.length === 0 ? 0 : Math.max(0, offsetBytes + written.length - file.size);
     if (this.usedBytes + growth > this.faults.fullAtBytes) {
-      file.writeError = 'ENOSPC';
       this.fault('disk full', path, offsetBytes, written.length);
-      return;
+      return 'ENOSPC';
     }
-    this.usedBytes += growth;
+    if (file.links > 0) this.usedBytes += growth;
     file.write(offsetBytes, written);
     this.host.onWrite(path, offsetBytes, written.length);
+    return null;
+  }
+
+  get root(): VirtualDirectory {
+    return this.names.root;
+  }
+
+  /** Gives a new or existing file a name. The trace shows this as a write of no bytes. */
+  link(path: string, file: VirtualFile): void {
+    this.names.add(path, file);
+    this.host.onWrite(path, 0, 0);
+  }
+
+  /** Gives an empty file the contents that it had before the run. They are durable, and not traced. */
+  preload(file: VirtualFile, bytes: Uint8Array): void {
+    file.preload(bytes);
+    if (file.links > 0) this.usedBytes += bytes.length;
   }
 
   truncate(path: string, sizeBytes: number): void {
-    const file = this.existing(path);
+    this.truncateFile(this.existing(path), path, sizeBytes);
+  }
+
+  truncateFile(file: VirtualFile, path: string, sizeBytes: number): void {
     // Truncation zeroes the removed bytes in the page cache. A pending sync of this file must not persist
     // those zeros, so make the data that it covers durable now.
     for (const sync of this.syncs) {
@@ -121,14 +154,14 @@ export class VirtualDisk implements Disk {
       file.harden(sync.ranges, sync.size);
       sync.hardened = true;
     }
-    this.usedBytes += sizeBytes - file.size;
+    if (file.links > 0) this.usedBytes += sizeBytes - file.size;
     file.truncate(sizeBytes);
     this.host.onTruncate(path, sizeBytes);
   }
 
   rename(from: string, to: string): void {
     const replaced = this.names.file(to);
-    if (replaced !== null) this.usedBytes -= replaced.size;
+    if (replaced?.links === 1) this.usedBytes -= replaced.size;
     this.names.rename(from, to);
     this.host.onRename(from, to);
   }
@@ -136,7 +169,7 @@ export class VirtualDisk implements Disk {
   remove(path: string): void {
     const removed = this.names.remove(path);
     if (removed === null) return;
-    if (removed.kind === 'file') this.usedBytes -= removed.size;
+    if (removed.kind === 'file' && removed.links === 0) this.usedBytes -= removed.size;
     this.host.onRemove(path);
   }
 
@@ -160,6 +193,7 @@ export class VirtualDisk implements Disk {
       ranges,
       size,
       changes: [],
+      coveredNames: null,
       writeError,
       hardened: false,
       rescheduled: false,
@@ -174,7 +208,31 @@ export class VirtualDisk implements Disk {
     const id = this.nextSyncId++;
     const nothing = { target: directory, file: null, doneNs: 0, ranges: [], size: 0, writeError: null };
     const untouched = { hardened: false, rescheduled: false, abandoned: false };
-    this.submit({ id, token, path, changes, ...nothing, ...untouched });
+    this.submit({ id, token, path, changes, coveredNames: null, ...nothing, ...untouched });
+  }
+
+  /**
+   * Starts an fsync(2) of a file or directory. As on ext4, XFS and Btrfs, it also persists the names that lead
+   * to the target through the directories `above` it, but not the other names in those directories.
+   */
+  fsync(target: Node, above: readonly VirtualDirectory[], path: string, token: Token): void {
+    const file = target.kind === 'file' ? target : null;
+    this.submit({
+      id: this.nextSyncId++,
+      token,
+      path,
+      target,
+      file,
+      doneNs: 0,
+      ranges: file?.takeDirty() ?? [],
+      size: file?.size ?? 0,
+      changes: [],
+      coveredNames: { nodes: [target, ...above], before: this.names.changeCount },
+      writeError: null,
+      hardened: false,
+      rescheduled: false,
+      abandoned: false,
+    });
   }
 
   private submit(sync: PendingSync): void {
@@ -209,11 +267,17 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Completes all pending syncs immediately. This supports blocking calls such as `fsyncSync`, during which
-   * no virtual time passes.
+   * Completes the pending syncs of one file or directory immediately. This supports blocking calls such as
+   * `fsyncSync`, during which no virtual time passes.
    */
-  completeAll(): SyncCompletion[] {
-    return this.syncs.map(({ id }) => id).flatMap((id) => this.completeSync(id) ?? []);
+  completeSyncsOf(target: Node): SyncCompletion[] {
+    return this.syncs.filter((sync) => sync.target === target).flatMap(({ id }) => this.completeSync(id) ?? []);
+  }
+
+  /** Draws how much longer a read takes because of the `readDelayNs` fault. */
+  drawReadDelayNs(): number {
+    const { readDelayNs } = this.faults;
+    return readDelayNs === 0 ? 0 : this.faultStreams.of('slow read').exponential(readDelayNs);
   }
 
   private finish(sync: PendingSync): DiskErrorCode | null {
@@ -227,17 +291,22 @@ export class VirtualDisk implements Disk {
     if (faults.lyingSync) {
       if (!sync.hardened) file?.returnDirty(ranges);
       this.names.returnPending(changes);
-      this.hasLied ||= ranges.length > 0 || changes.length > 0;
+      this.hasLied ||= ranges.length > 0 || changes.length > 0 || sync.coveredNames !== null;
       this.fault('lying sync', sync.path, 0, rangesBytes(ranges), sync.id);
       return sync.writeError;
     }
-    if (file === null) this.hardenNames(sync);
-    else if (!sync.hardened) this.hardenFile(sync, file);
+    if (file !== null && !sync.hardened) this.hardenFile(sync, file);
+    // An fsync takes its names only now. If it held them while it runs, a concurrent fsync that needs the same
+    // names could complete without them.
+    const { coveredNames } = sync;
+    if (coveredNames !== null)
+      this.hardenNames(sync, this.names.takeCovered(coveredNames.nodes, coveredNames.before));
+    else if (file === null) this.hardenNames(sync, changes);
     if (this.faultStreams.hits('bit rot', faults.bitRotPer10k)) this.rot(sync.id);
     return sync.writeError;
   }
 
-  private hardenNames({ id, path, changes }: PendingSync): void {
+  private hardenNames({ id, path }: PendingSync, changes: readonly NameChange[]): void {
     const { lostDirectorySync, lostRename } = this.faults;
     const rename = changes.findIndex(({ removeFrom, addTo }) => removeFrom !== null && addTo !== null);
     const kept = lostDirectorySync ? 0 : lostRename && rename >= 0 ? rename : changes.length;
@@ -383,12 +452,16 @@ export class VirtualDisk implements Disk {
   }
 
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
+    return this.readFile(this.names.file(path), path, offsetBytes, lengthBytes);
+  }
+
+  /** Throws DiskError if the read fails or `file` is null. */
+  readFile(file: VirtualFile | null, path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
     if (this.faults.readError || this.isStalled) {
       const fault = this.isStalled ? 'read of a stalled disk' : 'read error';
       this.fault(fault, path, offsetBytes, lengthBytes);
       throw new DiskError('EIO', path, 'read');
     }
-    const file = this.names.file(path);
     if (file === null) throw new DiskError('ENOENT', path, 'read');
     const { staleReadPer10k, mediaUnder } = this.faults;
     if (!isUnder(path, mediaUnder) || !this.faultStreams.hits('stale read', staleReadPer10k))
@@ -449,7 +522,7 @@ export class VirtualDisk implements Disk {
    * - `keep`: all of it survives.
    * - `drop`: none of it survives.
    * - `tear`: each file and each name change is decided separately. A third of the files are kept or dropped
-   *   whole, and the rest sector by sector.
+   *   whole, and the rest sector by sector. A file that was truncated and rewritten may be left truncated.
    * - `random`: one of the above.
    */
   crash(random: Random, mode: CrashMode): CrashOutcome {
@@ -516,6 +589,8 @@ interface PendingSync {
   readonly ranges: Ranges;
   readonly size: number;
   readonly changes: readonly NameChange[];
+  /** For `fsync`, the arguments of `Namespace.takeCovered`. */
+  readonly coveredNames: { readonly nodes: readonly Node[]; readonly before: number } | null;
   readonly writeError: DiskErrorCode | null;
   /**
    * Whether this sync's data has already been made durable, because the file was truncated while the sync was
@@ -541,6 +616,7 @@ function copySync(sync: PendingSync, copyNode: CopyNode): PendingSync {
     file: sync.file === null ? null : (copyNode(sync.file) as VirtualFile),
     ranges: [...sync.ranges],
     changes: sync.changes.map((change) => copyChange(change, copyNode)),
+    coveredNames: sync.coveredNames && { ...sync.coveredNames, nodes: sync.coveredNames.nodes.map(copyNode) },
   };
 }
 
@@ -604,6 +680,10 @@ function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutc
  * sector. Each file is decided separately because the kernel writes files back independently.
  */
 function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
+  if (file.isRewritten && random.below(4) > 0) {
+    file.hardenTruncation();
+    if (random.below(3) > 0) return file.crashDropping(counts);
+  }
   const draw = file.hasUnsynced() ? random.below(6) : 0;
   if (draw === 0) file.crashKeeping(counts);
   else if (draw === 1) file.crashDropping(counts);

@@ -4,6 +4,8 @@
  *
  *     fault                 affects                          harm      remark
  *     slow, low bandwidth   every sync                       delays
+ *     slow read             a program's asynchronous reads   delays
+ *     open file limit       a program's `open`               none      etcd members have no descriptors
  *     stall                 every sync, until released       stops
  *     sync error            every sync                       stops     reads still return the lost data
  *     write error, full     a write, dropped whole           stops     the file's next sync reports it
@@ -54,8 +56,8 @@ export interface DiskFaults {
   /** Every read throws EIO. */
   readError: boolean;
   /**
-   * A write that would take the total file size above this limit is dropped whole. The file's next sync fails
-   * with ENOSPC.
+   * A write that would take the total file size above this limit fails with ENOSPC. A program gets the error,
+   * or a short write, at once. For etcd the write is dropped whole, and the file's next sync fails.
    */
   fullAtBytes: number;
   /** Directory syncs report success but make no name change durable. */
@@ -82,6 +84,10 @@ export interface DiskFaults {
   mediaUnder: string;
   /** The disk's bandwidth. A sync takes longer the more bytes it writes. */
   bytesPerSecond: number;
+  /** The mean of an exponential delay that is added to each asynchronous read of a program. */
+  readDelayNs: number;
+  /** The number of files that one process can have open. Beyond it, `open` fails with EMFILE. */
+  openFilesMax: number;
 }
 
 export function noDiskFaults(): DiskFaults {
@@ -98,6 +104,8 @@ export function noDiskFaults(): DiskFaults {
     bitRotPer10k: 0,
     mediaUnder: '',
     bytesPerSecond: Infinity,
+    readDelayNs: 0,
+    openFilesMax: Infinity,
   };
 }
 

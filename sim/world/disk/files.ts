@@ -123,6 +123,8 @@ export class VirtualFile {
   readonly kind = 'file';
   size = 0;
   platterSize = 0;
+  /** The number of names that the file has now. */
+  links = 0;
   /** The error of an earlier failed write, which the file's next sync reports. */
   writeError: DiskErrorCode | null = null;
   private cache = new Content();
@@ -133,6 +135,8 @@ export class VirtualFile {
    */
   private platterDiff: ReadonlyMap<number, Uint8Array> | null = null;
   private dirty: Ranges = [];
+  /** The smallest size to which the file was truncated since its last sync, or -1. */
+  private truncatedTo = -1;
   /** The contents of sectors before their last sync. Recorded only while the stale read fault is on. */
   private older = new Map<number, Uint8Array>();
 
@@ -153,9 +157,17 @@ export class VirtualFile {
 
   truncate(size: number): void {
     this.unsettle();
-    if (size < this.size) this.cache.upTo(this.size).fill(0, size, this.size);
-    else addRange(this.dirty, this.size, size);
+    if (size < this.size) {
+      this.cache.upTo(this.size).fill(0, size, this.size);
+      if (this.truncatedTo < 0 || size < this.truncatedTo) this.truncatedTo = size;
+    } else addRange(this.dirty, this.size, size);
     this.size = size;
+  }
+
+  /** Gives an empty file contents that are already durable. */
+  preload(bytes: Uint8Array): void {
+    this.write(0, bytes);
+    this.harden(this.takeDirty(), this.size);
   }
 
   read(offset: number, length: number): Uint8Array {
@@ -191,6 +203,7 @@ export class VirtualFile {
       if (start < end) this.platter.copy(this.cache, start, end);
     }
     this.setPlatterSize(size);
+    this.truncatedTo = -1;
   }
 
   private setPlatterSize(size: number): void {
@@ -273,6 +286,22 @@ export class VirtualFile {
   }
 
   /**
+   * Whether durable bytes were truncated and then written again without a sync, as `open(O_TRUNC)` and
+   * `write` do.
+   */
+  get isRewritten(): boolean {
+    return this.truncatedTo >= 0 && this.truncatedTo < Math.min(this.size, this.platterSize);
+  }
+
+  /**
+   * Makes only the truncation of a rewritten file durable. A journal commits it at once, while the new data
+   * can wait in the page cache for half a minute (delayed allocation, see `auto_da_alloc` in ext4(5)).
+   */
+  hardenTruncation(): void {
+    this.harden([], this.truncatedTo);
+  }
+
+  /**
    * Simulates a power loss that keeps or loses each unsynced sector, and the size change, independently.
    * Returns whether some sectors were kept and others lost.
    */
@@ -314,6 +343,7 @@ export class VirtualFile {
   private reload(): void {
     this.unsettle();
     this.dirty = [];
+    this.truncatedTo = -1;
     this.writeError = null;
     this.size = this.platterSize;
     this.cache = this.platter.clone();
@@ -356,6 +386,8 @@ export class VirtualFile {
     const copy = new VirtualFile();
     copy.size = this.size;
     copy.platterSize = this.platterSize;
+    copy.links = this.links;
+    copy.truncatedTo = this.truncatedTo;
     copy.writeError = this.writeError;
     copy.cache = this.cache.clone();
     copy.platter = this.platter.clone();
@@ -431,7 +463,8 @@ export function rangesTouch(ranges: Ranges, sector: number): boolean {
   return false;
 }
 
-type Node = VirtualFile | VirtualDirectory;
+/** What a name refers to. */
+export type Node = VirtualFile | VirtualDirectory;
 
 /** A directory in two versions: `live` is what lookups see, and `durable` is what a crash leaves. */
 export class VirtualDirectory {
@@ -445,6 +478,10 @@ export class VirtualDirectory {
  * crash keeps all of a rename or none of it.
  */
 export interface NameChange {
+  /** The position of this change among all changes of its disk. */
+  readonly sequence: number;
+  /** Whether this change gave a regular file its first name. */
+  readonly isNewFile: boolean;
   readonly removeFrom: VirtualDirectory | null;
   readonly removeName: string;
   readonly addTo: VirtualDirectory | null;
@@ -453,10 +490,42 @@ export interface NameChange {
 }
 
 /**
+ * Whether `later` can be durable only if `earlier` is. POSIX does not order changes to directories, but every
+ * journaling file system orders those that involve the same name or the same inode. Otherwise a log rotation
+ * (rename `log` to `log.1`, create `log`) could lose the synced contents of the old log.
+ */
+function dependsOn(later: NameChange, earlier: NameChange): boolean {
+  const { node, removeFrom, removeName, addTo, addName } = earlier;
+  const involves = (directory: VirtualDirectory | null, name: string): boolean =>
+    directory !== null &&
+    ((later.removeFrom === directory && later.removeName === name) ||
+      (later.addTo === directory && later.addName === name));
+  if (later.node === node || later.node === removeFrom) return true;
+  if (involves(removeFrom, removeName) || involves(addTo, addName)) return true;
+  // An existing node must not move into a directory that a power loss then makes unreachable.
+  return node.kind === 'directory' && later.removeFrom !== null && later.addTo !== null;
+}
+
+/** Returns the `wanted` changes and all that they depend on, in their original order. */
+function withDependencies(
+  changes: readonly NameChange[],
+  wanted: ReadonlySet<NameChange>,
+  mayBeNeeded: (change: NameChange) => boolean = () => true,
+): NameChange[] {
+  const taken: NameChange[] = [];
+  for (const change of changes.toReversed())
+    if (wanted.has(change) || (mayBeNeeded(change) && taken.some((later) => dependsOn(later, change))))
+      taken.push(change);
+  return taken.reverse();
+}
+
+/**
  * A disk's directory tree, and the creations, removals and renames that no directory sync has covered yet.
  */
 export class Namespace {
   root = new VirtualDirectory();
+  /** The number of name changes so far. */
+  changeCount = 0;
   private pending: NameChange[] = [];
   // A cache of path lookups. Cleared whenever a name is removed.
   private readonly found = new Map<string, VirtualFile>();
@@ -496,6 +565,8 @@ export class Namespace {
     const directory = this.parent(path);
     directory.live.set(lastPart(path), node);
     this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: node.kind === 'file' && ++node.links === 1,
       removeFrom: null,
       removeName: '',
       addTo: directory,
@@ -511,8 +582,12 @@ export class Namespace {
     const node = source.live.get(lastPart(from));
     assert(node !== undefined, `rename of ${from}, which does not exist`);
     source.live.delete(lastPart(from));
+    const replaced = target.live.get(lastPart(to));
+    if (replaced?.kind === 'file') replaced.links--;
     target.live.set(lastPart(to), node);
     this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: false,
       removeFrom: source,
       removeName: lastPart(from),
       addTo: target,
@@ -529,7 +604,10 @@ export class Namespace {
     if (node === undefined) return null;
     assert(node.kind === 'file' || node.live.size === 0, `remove of ${path}, a directory that is not empty`);
     directory.live.delete(lastPart(path));
+    if (node.kind === 'file') node.links--;
     this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: false,
       removeFrom: directory,
       removeName: lastPart(path),
       addTo: null,
@@ -554,6 +632,19 @@ export class Namespace {
     const taken = this.pending.filter(touches);
     this.pending = this.pending.filter((change) => !touches(change));
     return taken;
+  }
+
+  /**
+   * Removes and returns the unsynced changes that an fsync of `nodes[0]` persists. The other nodes are the
+   * directories above it. The fsync began when `changeCount` was `before`.
+   */
+  takeCovered(nodes: readonly Node[], before: number): NameChange[] {
+    const [target] = nodes;
+    const isCovered = ({ sequence, node, removeFrom, addTo }: NameChange): boolean =>
+      sequence < before && (nodes.includes(node) || removeFrom === target || addTo === target);
+    const taken = new Set(withDependencies(this.pending, new Set(this.pending.filter(isCovered))));
+    this.pending = this.pending.filter((change) => !taken.has(change));
+    return [...taken];
   }
 
   /** Marks the changes as unsynced again, because the sync that took them did not persist them. */
@@ -616,18 +707,24 @@ export class Namespace {
   }
 
   /**
-   * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and then
-   * resets every directory to its durable entries.
+   * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and those
+   * that it depends on. It then resets every directory to its durable entries.
    */
   crash(keep: (random: Random) => boolean, random: Random): { kept: number; dropped: number } {
-    const kept = this.pending.filter(() => keep(random));
+    const drawn = new Set(this.pending.filter(() => keep(random)));
+    // A later change to a new file or to its name has the same result with and without the creation.
+    const kept = withDependencies(this.pending, drawn, ({ isNewFile }) => !isNewFile);
+    for (const file of this.files()) file.links = 0;
     const dropped = this.pending.length - kept.length;
     this.harden(kept);
     this.pending = [];
     this.found.clear();
     const reload = (directory: VirtualDirectory): void => {
       directory.live = new Map(directory.durable);
-      for (const node of directory.live.values()) if (node.kind === 'directory') reload(node);
+      for (const node of directory.live.values()) {
+        if (node.kind === 'directory') reload(node);
+        else node.links++;
+      }
     };
     reload(this.root);
     return { kept: kept.length, dropped };
@@ -637,6 +734,7 @@ export class Namespace {
   clone(copyNode: CopyNode): Namespace {
     const copy = new Namespace();
     copy.root = copyNode(this.root) as VirtualDirectory;
+    copy.changeCount = this.changeCount;
     copy.pending = this.pending.map((change) => copyChange(change, copyNode));
     return copy;
   }

@@ -1,73 +1,57 @@
 /**
- * A POSIX-like filesystem on a machine's disk, optionally over a read-only lower layer.
+ * The file system calls of one process, on its machine's disk. They follow the Linux man pages of the same
+ * names, and no runtime's conventions:
  *
- *     the lower layer     visible until a process writes to a file, which first copies it to the disk
- *     /tmp, /data, ...    empty at first
+ *     open, close, read, write, ftruncate, fsync              descriptors, each with flags and an offset
+ *     mkdir, rmdir, rename, link, symlink, unlink             names
+ *     stat, access, readdir, readlink, realpath, statfs       lookups
  *
- * A write is visible at once and outlives the process. It survives a power loss only after a sync. As on
- * ext4, syncing a file also makes its current name durable, but a later rename needs a sync of the directory.
+ * Each call is atomic and takes no time, except `fsync`. Its effect is visible at once and outlives the
+ * process, but survives a power loss only after an `fsync` (see disk.ts). Each call that has an effect ends
+ * with an I/O boundary, where a fault can end the process.
  *
- * Paths are absolute and normalized. Every failure is a FileError.
+ * Paths are absolute, and need not be normalized (see inodes.ts). Every failure is a FileError.
  */
-import { compareStrings } from '../../../core/base/bytes.ts';
+import { fromText } from '../../../core/base/bytes.ts';
 import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.ts';
+import type { RandomStream } from '../random.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
-import { epochNs } from '../time.ts';
+import { type Node, type VirtualDirectory, VirtualFile } from './files.ts';
+import {
+  ancestorsOf,
+  diskPathIn,
+  diskPathOf,
+  type FileAttributes,
+  FileError,
+  type FileType,
+  type FileWatcher,
+  inodeOf,
+  type Location,
+  lowerBytesOf,
+  type LowerLayer,
+  Permission,
+  requirePermission,
+  specialFile,
+  Tree,
+} from './inodes.ts';
 
-/** The errno of a failed call. */
-export type FileErrorCode =
-  DiskErrorCode | 'EBADF' | 'EEXIST' | 'EINVAL' | 'EISDIR' | 'ENOTDIR' | 'ENOTEMPTY' | 'EROFS';
-
-/** The error that a failed filesystem call throws. */
-export class FileError extends Error {
-  /** Always `FileError`. */
-  override readonly name = 'FileError';
-  /** The POSIX error code, such as `ENOENT`. */
-  readonly code: FileErrorCode;
-  /** The system call that failed, such as `open`. */
-  readonly syscall: string;
-  /** The path that the call was given, if any. */
-  readonly path: string | undefined;
-
-  constructor(code: FileErrorCode, syscall: string, path?: string) {
-    super(`${code}: ${syscall} ${path ?? ''}`.trim());
-    this.code = code;
-    this.syscall = syscall;
-    this.path = path;
-  }
-}
-
-/** A file or a directory. */
-export interface FileEntry {
-  /** False for a regular file. */
-  readonly isDirectory: boolean;
+/** The result of `stat`. */
+export interface FileStatus extends Readonly<FileAttributes> {
+  /** The kind of file. */
+  readonly type: FileType;
+  /** The inode number. */
+  readonly ino: number;
+  /** The number of hard links. */
+  readonly links: number;
   /** The size in bytes. */
   readonly size: number;
+  /** The time of the last change of the contents or the metadata, in nanoseconds since 1970. */
+  readonly ctimeNs: bigint;
+  /** The time of the creation, in nanoseconds since 1970. */
+  readonly birthtimeNs: bigint;
 }
 
-/** File metadata. It is stored and reported, but permissions are never enforced. */
-export interface FileAttributes {
-  /** The inode number. */
-  ino: number;
-  /** The POSIX mode bits. */
-  mode: number;
-  /** The time of the last modification, in milliseconds since the epoch. */
-  mtimeMs: number;
-}
-
-/**
- * Read-only files that are visible beneath a machine's own files, as in an overlay filesystem. The user's
- * project directory is an example.
- */
-export interface LowerLayer {
-  find(path: string): FileEntry | null;
-  /** Returns the names in a directory. It is called only for a directory that exists. */
-  list(path: string): readonly string[];
-  /** Returns a file's contents. It is called only for a file that exists. */
-  read(path: string): Uint8Array;
-}
-
-/** The flags of open(2). All default to false. */
+/** The flags of open(2). All default to false. A runtime implements O_SYNC with `fsync` after each write. */
 export interface OpenOptions {
   /** Allows reads. */
   readonly read?: boolean;
@@ -81,8 +65,12 @@ export interface OpenOptions {
   readonly exclusive?: boolean;
   /** Empties the file (O_TRUNC). */
   readonly truncate?: boolean;
-  /** The permissions of a new file (default 0o644). */
-  readonly mode?: number | undefined;
+  /** Fails unless the path names a directory (O_DIRECTORY). */
+  readonly directory?: boolean;
+  /** Fails if the last component is a symbolic link (O_NOFOLLOW). */
+  readonly noFollow?: boolean;
+  /** The permissions of a new file, with the umask applied (default 0o644). */
+  readonly mode?: number;
 }
 
 /**
@@ -96,41 +84,36 @@ export interface FileSystemOwner {
     registerCallback(callback: (error: DiskErrorCode | null, cause: number) => void): Token;
     onSyncComplete(completion: SyncCompletion, cause: number): void;
   };
+  readonly random: RandomStream;
   wallNs(): bigint;
   post(callback: () => unknown, delayNs: number, cause: number): void;
+  onEnd(callback: () => void): void;
+  boundary(kind: 'create' | 'truncate' | 'write' | 'rename' | 'remove' | 'sync' | 'synced', path: string): void;
 }
 
-interface OpenFile extends OpenOptions {
-  path: string;
-  position: number;
+interface OpenFile {
+  readonly node: Node;
+  readonly options: OpenOptions;
+  offset: number;
 }
 
-/** The file metadata that all processes of a machine share. */
-interface Inodes {
-  readonly attributes: Map<string, FileAttributes>;
-  count: number;
-}
+/** The size of a page and of a block. */
+export const blockBytes = 4096;
+/** Files are held in memory, so their size is limited, as by RLIMIT_FSIZE. */
+const fileBytesMax = 2 ** 30;
+/** The size that `statfs` reports for a disk that is not limited by a fault. */
+const capacityBytes = 2 ** 36;
+const standardDescriptors = 3;
+/** The delay until a watcher receives an event. */
+const notificationNs = 50_000;
 
-const inodesByDisk = new WeakMap<VirtualDisk, Inodes>();
-const standardDirectories = '/app /data /etc /home /run /tmp /var /var/lib /var/log /var/run /var/tmp'.split(
-  ' ',
-);
-/**
- * A file that is unlinked while it is open moves to a hidden name with this prefix, so that its descriptors
- * keep working.
- */
-const orphanPrefix = '/.orphan-';
-const directory: FileEntry = { isDirectory: true, size: 4096 };
-
-const parentOf = (path: string): string => path.slice(0, Math.max(1, path.lastIndexOf('/')));
-const toMs = (ns: bigint): number => Number(ns / 1_000_000n);
-
-/** Whether `path` is `ancestor` or lies beneath it. */
-export const isWithin = (path: string, ancestor: string): boolean =>
-  path === ancestor || path.startsWith(`${ancestor}/`);
+const pathOf = (node: Node): string => `/${diskPathOf(node)}`;
+const isDots = (name: string): boolean => name === '' || name === '.' || name === '..';
+const sizeOf = (file: VirtualFile): number => inodeOf(file).lowerFile?.size ?? file.size;
 
 /**
- * One process's view of its machine's files.
+ * One process's view of its machine's files. Descriptors 0 to 2 start as /dev/null, and a runtime gives them
+ * their meaning.
  *
  * @example
  * import type { ProcessHost } from 'detcd';
@@ -138,298 +121,437 @@ export const isWithin = (path: string, ancestor: string): boolean =>
  * export function appendDurably(host: ProcessHost, bytes: Uint8Array): void {
  *   const descriptor = host.files.open('/data/log', { write: true, create: true, append: true });
  *   host.files.write(descriptor, bytes);
- *   host.files.sync('/data/log', (error) => host.log(error ?? 'durable'));
+ *   host.files.fsync(descriptor, (error) => host.log(error ?? 'durable'));
  * }
  */
 export class FileSystem {
-  /** @internal */
-  lower: LowerLayer | null = null;
-  /**
-   * Callbacks for watching files. Each is called synchronously after every change that this process makes.
-   */
-  readonly watchers = new Set<(event: 'rename' | 'change', path: string) => void>();
   private readonly owner: FileSystemOwner;
   private readonly disk: VirtualDisk;
-  private readonly inodes: Inodes;
-  private readonly openFiles = new Map<number, OpenFile>();
-  private lastDescriptor = 16;
+  private readonly tree: Tree;
+  /** The open files, by descriptor. */
+  private readonly openFiles: (OpenFile | null)[];
 
   /** @internal */
   constructor(owner: FileSystemOwner) {
     this.owner = owner;
     this.disk = owner.machine.disk;
-    this.inodes = inodesByDisk.get(this.disk) ?? { attributes: new Map(), count: 0 };
-    inodesByDisk.set(this.disk, this.inodes);
+    this.tree = new Tree(this.disk);
+    const standard = { node: specialFile('device', 'null'), options: { read: true, write: true }, offset: 0 };
+    this.openFiles = Array.from({ length: standardDescriptors }, () => standard);
   }
 
-  // --- Looking up, creating, removing and renaming files and directories
+  // --- For runtimes and services. These are not system calls: they are not traced, and no fault affects them.
 
-  /** Returns the type and size of the file or directory at `path`, or null if it does not exist. */
-  find(path: string): FileEntry | null {
-    const size = this.disk.sizeBytes(path.slice(1));
-    if (size >= 0) return { isDirectory: false, size };
-    if (this.disk.isDirectory(path.slice(1)) || standardDirectories.includes(path)) return directory;
-    const entry = this.lower?.find(path) ?? null;
-    return entry?.isDirectory === true ? directory : entry;
+  /** @internal */
+  mount(lower: LowerLayer): void {
+    this.tree.lower = lower;
   }
 
-  /** Like `find`, but throws a FileError for `syscall` if the path does not exist or has the wrong type. */
-  require(path: string, syscall: string, isDirectory?: boolean): FileEntry {
-    const entry = this.find(path);
-    if (entry === null)
-      throw new FileError(
-        this.find(parentOf(path))?.isDirectory === false ? 'ENOTDIR' : 'ENOENT',
-        syscall,
-        path,
-      );
-    if (isDirectory === !entry.isDirectory)
-      throw new FileError(isDirectory ? 'ENOTDIR' : 'EISDIR', syscall, path);
-    return entry;
-  }
-
-  /** Returns the type, size and attributes of a path. Throws FileError if it does not exist. */
-  stat(path: string): FileEntry & FileAttributes {
-    return { ...this.require(path, 'stat'), ...this.attributesOf(path) };
-  }
-
-  /** Changes the given attributes of a file or directory. */
-  setAttributes(path: string, attributes: Partial<Omit<FileAttributes, 'ino'>>): void {
-    this.require(path, 'access');
-    Object.assign(this.attributesOf(path), attributes);
-  }
-
-  /** Returns the names in a directory, sorted. */
-  list(path: string): string[] {
-    this.require(path, 'scandir', true);
-    const names = new Set([
-      ...this.disk.list(path.slice(1)).filter((name) => !`${path}${name}`.startsWith(orphanPrefix)),
-      ...standardDirectories
-        .filter((each) => parentOf(each) === path)
-        .map((each) => each.slice(each.lastIndexOf('/') + 1)),
-      ...(this.lower?.find(path)?.isDirectory === true ? this.lower.list(path) : []),
-    ]);
-    return [...names].sort(compareStrings);
-  }
-
-  /** Creates one directory. Throws FileError if it exists or its parent does not. */
-  makeDirectory(path: string): void {
-    this.create(path, true, 'mkdir');
+  /** Creates a durable file and the directories above it, as if they had existed before the run. */
+  install(path: string, bytes: Uint8Array): void {
+    this.tree.install(path, bytes);
   }
 
   /**
-   * Creates a directory and any missing parents, like `mkdir -p`. Returns the first directory that it
-   * created, or null if the directory already exists.
+   * Returns a file's contents, or null if the path leads nowhere. `lower` stands for a file that is unchanged
+   * from the lower layer's file at this very path.
    */
-  makeDirectories(path: string): string | null {
-    if (this.find(path)?.isDirectory === true) return null;
-    const first = this.find(parentOf(path)) === null ? this.makeDirectories(parentOf(path)) : path;
-    this.makeDirectory(path);
-    return first;
-  }
-
-  /** Deletes a file, or an empty directory if `isDirectory` is true. Throws FileError otherwise. */
-  remove(path: string, isDirectory = false): void {
-    const syscall = isDirectory ? 'rmdir' : 'unlink';
-    this.requireRemovable(path, syscall);
-    this.prepareUnlink(path, syscall, isDirectory);
-    this.disk.remove(path.slice(1));
-    this.notify('rename', path);
-  }
-
-  /** Moves a file or directory. Throws FileError if `from` does not exist. */
-  rename(from: string, to: string): void {
-    const { isDirectory } = this.require(from, 'rename');
-    if (from === to) return;
-    this.requireRemovable(from, 'rename');
-    this.prepareParent(to, 'rename');
-    if (isWithin(to, from)) throw new FileError('EINVAL', 'rename', from);
-    if (this.find(to) !== null) this.prepareUnlink(to, 'rename', isDirectory);
-    this.inodes.attributes.set(to, this.attributesOf(from));
-    this.disk.rename(from.slice(1), to.slice(1));
-    for (const file of this.openFiles.values())
-      if (isWithin(file.path, from)) file.path = to + file.path.slice(from.length);
-    for (const path of [from, to]) this.notify('rename', path);
-  }
-
-  // --- Opening, reading and writing files
-
-  /** Opens a file and returns its descriptor. */
-  open(path: string, options: OpenOptions): number {
-    if (options.create === true && (options.exclusive === true || this.find(path) === null)) {
-      this.create(path, false, 'open');
-      if (options.mode !== undefined) this.attributesOf(path).mode = options.mode;
+  peek(path: string): Uint8Array | 'lower' | 'directory' | null {
+    try {
+      const node = this.tree.existing(path, 'peek');
+      if (node.kind === 'directory') return 'directory';
+      if (inodeOf(node).lowerFile?.path === path) return 'lower';
+      return lowerBytesOf(node) ?? node.read(0, node.size);
+    } catch (error) {
+      if (error instanceof FileError) return null;
+      throw error;
     }
-    const { size } = this.require(path, 'open', options.write === true ? false : undefined);
-    if (options.truncate === true && size > 0) this.truncate(path, 0);
-    this.openFiles.set(++this.lastDescriptor, { ...options, path, position: 0 });
-    return this.lastDescriptor;
   }
 
-  /** Closes a descriptor that `open` returned. */
+  /** Draws how long a read waits for the disk, in nanoseconds. It is 0 unless a fault slows reads down. */
+  drawReadDelayNs(): number {
+    return this.disk.drawReadDelayNs();
+  }
+
+  // --- Descriptors
+
+  /** Opens a file or a directory, and returns the lowest free descriptor. */
+  open(path: string, options: OpenOptions): number {
+    const { read = false, write = false, create = false, truncate = false } = options;
+    const free = this.openFiles.indexOf(null);
+    const descriptor = free < 0 ? this.openFiles.length : free;
+    this.disk.hasOpenedFiles = true;
+    if (descriptor >= this.disk.faults.openFilesMax) throw new FileError('EMFILE', 'open', path);
+    const exclusive = create && options.exclusive === true;
+    const follow = !exclusive && options.noFollow !== true;
+    if (create) {
+      // A trailing slash fails before the last component is looked at.
+      const location = this.tree.resolve(path, 'open', follow && !path.endsWith('/'));
+      if (location.hasSlash && !isDots(location.name)) throw new FileError('EISDIR', 'open', path);
+      if (location.node === undefined || exclusive) {
+        const file = new VirtualFile();
+        this.requireFree(location, 'open', path);
+        this.disk.link(diskPathIn(location.directory, location.name), file);
+        this.openFiles[descriptor] = { node: file, options, offset: 0 };
+        this.created(location, file, options.mode);
+        return descriptor;
+      }
+    }
+    const node = this.tree.existing(path, 'open', follow);
+    const { type } = inodeOf(node);
+    if (options.directory === true && type !== 'directory') throw new FileError('ENOTDIR', 'open', path);
+    if (type === 'symlink') throw new FileError('ELOOP', 'open', path);
+    if (type === 'directory' && (write || create || truncate)) throw new FileError('EISDIR', 'open', path);
+    requirePermission(node, (read ? Permission.read : 0) | (write || truncate ? Permission.write : 0), 'open', path);
+    this.openFiles[descriptor] = { node, options, offset: 0 };
+    if (truncate && node.kind === 'file' && type === 'file') this.resize(node, 0);
+    return descriptor;
+  }
+
+  /** Closes a descriptor. That makes nothing durable. */
   close(descriptor: number): void {
-    if (!this.openFiles.delete(descriptor)) throw new FileError('EBADF', 'close');
+    this.openFile(descriptor, 'close');
+    this.openFiles[descriptor] = null;
   }
 
-  /** Returns a path that leads to an open file, even if the file was renamed or unlinked. */
-  pathOf(descriptor: number, syscall: string): string {
-    return this.fileOf(descriptor, syscall).path;
-  }
-
-  /** Reads up to `length` bytes. Position -1 uses and advances the descriptor's own position. */
-  read(descriptor: number, length = Infinity, position = -1): Uint8Array {
-    const file = this.fileOf(descriptor, 'read');
-    const bytes = this.readFile(file.path, position < 0 ? file.position : position, length);
-    if (position < 0) file.position += bytes.length;
+  /** Reads up to `length` bytes at `offset`. By default it uses and advances the descriptor's own offset. */
+  read(descriptor: number, length: number, offset = -1): Uint8Array {
+    const open = this.openFile(descriptor, 'read');
+    const { node } = open;
+    if (open.options.read !== true) throw new FileError('EBADF', 'read');
+    if (node.kind === 'directory') throw new FileError('EISDIR', 'read');
+    const { type, target } = inodeOf(node);
+    if (type === 'device') return this.readDevice(target, length);
+    const bytes = this.readFile(node, offset < 0 ? open.offset : offset, length);
+    if (offset < 0) open.offset += bytes.length;
     return bytes;
   }
 
-  /** Writes all bytes. Position -1 uses and advances the descriptor's own position. */
-  write(descriptor: number, bytes: Uint8Array, position = -1): void {
-    const file = this.fileOf(descriptor, 'write');
-    const at =
-      file.append === true ? this.require(file.path, 'write').size : position < 0 ? file.position : position;
-    this.copyUp(file.path);
-    if (bytes.length > 0) this.writeToDisk(file.path, at, bytes);
-    if (position < 0) file.position = at + bytes.length;
-    this.notify('change', file.path);
+  private readDevice(name: string, length: number): Uint8Array {
+    const bytes = new Uint8Array(name === 'null' ? 0 : length);
+    return name === 'zero' ? bytes : bytes.map(() => this.owner.random.below(256));
   }
 
-  /** Reads a file, or a part of it, without opening it. */
-  readFile(path: string, position = 0, length = Infinity): Uint8Array {
-    const { size } = this.require(path, 'read', false);
-    if (position >= size) return new Uint8Array(0);
-    if (this.lower !== null && this.disk.sizeBytes(path.slice(1)) < 0)
-      return new Uint8Array(this.lower.read(path).subarray(position, position + length));
+  private readFile(file: VirtualFile, offset: number, length: number): Uint8Array {
+    if (offset >= sizeOf(file)) return new Uint8Array(0);
+    const lower = lowerBytesOf(file);
+    if (lower !== null) return new Uint8Array(lower.subarray(offset, offset + length));
     try {
-      return this.disk.read(path.slice(1), position, Math.min(length, size));
+      return this.disk.readFile(file, diskPathOf(file), offset, Math.min(length, file.size - offset));
     } catch (error) {
       throw error instanceof DiskError ? new FileError(error.code, 'read') : error;
     }
   }
 
-  /** Sets a file's length to `size` bytes. */
-  truncate(path: string, size: number): void {
-    this.copyUp(path);
-    this.disk.truncate(path.slice(1), size);
-    this.notify('change', path);
+  /**
+   * Writes at `offset`, and returns the number of bytes written. By default it uses and advances the
+   * descriptor's own offset. If the disk fills up, it writes only the blocks that fit (a short write), and
+   * fails with ENOSPC if none does.
+   */
+  write(descriptor: number, bytes: Uint8Array, offset = -1): number {
+    const open = this.openFile(descriptor, 'write');
+    const { node } = open;
+    if (open.options.write !== true || node.kind === 'directory') throw new FileError('EBADF', 'write');
+    if (inodeOf(node).type === 'device' || bytes.length === 0) return bytes.length;
+    this.tree.copyUp(node);
+    // With O_APPEND, Linux ignores the offset of pwrite(2).
+    const start = open.options.append === true ? node.size : offset < 0 ? open.offset : offset;
+    if (start + bytes.length > fileBytesMax) throw new FileError('EFBIG', 'write');
+    const endMax = node.size + this.disk.faults.fullAtBytes - this.disk.usedSpaceBytes;
+    const fitting = start + bytes.length > endMax ? endMax - (endMax % blockBytes) - start : 0;
+    const written = fitting > 0 ? bytes.subarray(0, fitting) : bytes;
+    const error = this.disk.writeFile(node, diskPathOf(node), start, written);
+    if (error !== null) throw new FileError(error, 'write');
+    if (offset < 0) open.offset = start + written.length;
+    this.changed(node);
+    this.owner.boundary('write', pathOf(node));
+    return written.length;
   }
 
-  // --- Syncing to disk
+  /** Sets the size of a file that is open for writing. */
+  ftruncate(descriptor: number, size: number): void {
+    const { node, options } = this.openFile(descriptor, 'ftruncate');
+    if (options.write !== true || node.kind !== 'file' || inodeOf(node).type !== 'file' || size < 0)
+      throw new FileError('EINVAL', 'ftruncate');
+    if (size > fileBytesMax) throw new FileError('EFBIG', 'ftruncate');
+    this.resize(node, size);
+  }
 
-  /** Syncs a file or directory and all of its parents, then calls back with null or the error. */
-  sync(path: string, then: (error: DiskErrorCode | null) => void): void {
-    this.startSync(path, (error, cause) => this.owner.post(() => then(error), 0, cause));
+  private resize(file: VirtualFile, size: number): void {
+    if (size === sizeOf(file)) return this.changed(file);
+    this.tree.copyUp(file);
+    this.disk.truncateFile(file, diskPathOf(file), size);
+    this.changed(file);
+    this.owner.boundary('truncate', pathOf(file));
   }
 
   /**
-   * Syncs a file or directory without letting virtual time pass, as a blocking call needs. It also completes
-   * all other syncs in progress on this disk. Throws FileError if the sync fails.
+   * Makes a file's contents and name, or a directory's entries, durable. It calls back with null or the
+   * error. Throws FileError if the descriptor cannot be synced.
    */
-  syncNow(path: string): void {
-    const { machine } = this.owner;
-    // Assume EIO until the sync reports a result. On a stalled disk it never does, so EIO is thrown.
+  fsync(descriptor: number, then: (error: DiskErrorCode | null) => void): void {
+    const { owner } = this;
+    const node = this.startSync(descriptor, (error, cause) => {
+      const deliver = (): void => {
+        owner.boundary('synced', pathOf(node));
+        then(error);
+      };
+      owner.post(deliver, 0, cause);
+    });
+    owner.boundary('sync', pathOf(node));
+  }
+
+  /** Like `fsync`, but no virtual time passes, as a blocking call needs. Throws FileError if it fails. */
+  fsyncNow(descriptor: number): void {
+    const { owner } = this;
+    // Assume EIO until the sync reports a result. On a stalled disk it never does.
     let failure = 'EIO' as DiskErrorCode | null;
-    this.startSync(path, (error) => (failure = error));
-    for (const completion of this.disk.completeAll()) machine.onSyncComplete(completion, machine.cause);
+    const node = this.startSync(descriptor, (error) => (failure = error));
+    owner.boundary('sync', pathOf(node));
+    for (const each of this.disk.completeSyncsOf(node)) owner.machine.onSyncComplete(each, owner.machine.cause);
     if (failure !== null) throw new FileError(failure, 'fsync');
+    owner.boundary('synced', pathOf(node));
   }
 
-  private startSync(path: string, then: (error: DiskErrorCode | null, cause: number) => void): void {
-    let pending = 0;
-    let failure: DiskErrorCode | null = null;
-    const createToken = (): Token => {
-      pending++;
-      return this.owner.machine.registerCallback((error, cause) => {
-        failure ??= error;
-        if (--pending === 0) then(failure, cause);
-      });
-    };
-    const parts = path === '/' ? [] : path.slice(1).split('/');
-    for (let length = parts.length; length >= 0; length--) {
-      const name = parts.slice(0, length).join('/');
-      if (this.disk.isDirectory(name)) this.disk.syncDirectory(name, createToken());
-      else if (this.disk.sizeBytes(name) >= 0) this.disk.sync(name, createToken());
-    }
+  private startSync(descriptor: number, then: (error: DiskErrorCode | null, cause: number) => void): Node {
+    const { node } = this.openFile(descriptor, 'fsync');
+    if (inodeOf(node).type === 'device') throw new FileError('EINVAL', 'fsync');
+    this.disk.fsync(node, ancestorsOf(node), diskPathOf(node), this.owner.machine.registerCallback(then));
+    return node;
   }
 
-  // --- Private helpers
-
-  private fileOf(descriptor: number, syscall: string): OpenFile {
-    const file = this.openFiles.get(descriptor);
-    if (file === undefined || ((syscall === 'read' || syscall === 'write') && file[syscall] !== true))
-      throw new FileError('EBADF', syscall);
-    return file;
+  private openFile(descriptor: number, syscall: string): OpenFile {
+    const open = this.openFiles[descriptor] ?? null;
+    if (open === null) throw new FileError('EBADF', syscall);
+    return open;
   }
 
-  private attributesOf(path: string): FileAttributes {
-    const { inodes } = this;
-    const attributes = inodes.attributes.get(path) ?? {
-      ino: ++inodes.count,
-      mode: this.find(path)?.isDirectory === true ? 0o755 : 0o644,
-      mtimeMs: toMs(epochNs),
-    };
-    inodes.attributes.set(path, attributes);
-    return attributes;
+  // --- Names
+
+  /** Creates one directory. `mode` has the umask applied. */
+  mkdir(path: string, mode = 0o755): void {
+    const location = this.tree.resolve(path, 'mkdir', false);
+    const { directory, name } = location;
+    this.requireFree({ ...location, hasSlash: false }, 'mkdir', path);
+    this.disk.makeDirectory(diskPathIn(directory, name));
+    this.created(location, directory.live.get(name) as Node, mode);
   }
 
-  private notify(event: 'rename' | 'change', path: string): void {
-    this.attributesOf(event === 'change' ? path : parentOf(path)).mtimeMs = toMs(this.owner.wallNs());
-    for (const watcher of this.watchers) watcher(event, path);
+  /** Creates a symbolic link at `path`. The target need not exist. */
+  symlink(target: string, path: string): void {
+    if (target === '') throw new FileError('ENOENT', 'symlink', path);
+    const location = this.tree.resolve(path, 'symlink', false);
+    const link = specialFile('symlink', target);
+    this.requireFree(location, 'symlink', path);
+    this.disk.link(diskPathIn(location.directory, location.name), link);
+    this.created(location, link);
   }
+
+  /** Gives the file at `from` the second name `to`. */
+  link(from: string, to: string): void {
+    const node = this.tree.existing(from, 'link', false);
+    const location = this.tree.resolve(to, 'link', false);
+    this.requireFree(location, 'link', to);
+    if (node.kind === 'directory') throw new FileError('EPERM', 'link', from);
+    const path = diskPathIn(location.directory, location.name);
+    this.disk.link(path, node);
+    inodeOf(node).ctimeNs = this.owner.wallNs();
+    this.notify(node, 'change', inodeOf(node).name);
+    this.entryChanged(location);
+    this.owner.boundary('create', `/${path}`);
+  }
+
+  /** Removes a name. The file lives on while it has another name or a descriptor. */
+  unlink(path: string): void {
+    const location = this.tree.resolve(path, 'unlink', false);
+    const { node } = location;
+    if (node === undefined) throw new FileError('ENOENT', 'unlink', path);
+    if (location.hasSlash || isDots(location.name))
+      throw new FileError(node.kind === 'directory' ? 'EISDIR' : 'ENOTDIR', 'unlink', path);
+    requirePermission(location.directory, Permission.write, 'unlink', path);
+    if (node.kind === 'directory') throw new FileError('EISDIR', 'unlink', path);
+    this.remove(location, node);
+  }
+
+  /** Removes an empty directory. */
+  rmdir(path: string): void {
+    const location = this.tree.resolve(path, 'rmdir', false);
+    const { node, name } = location;
+    if (isDots(name)) throw new FileError(name === '' ? 'EBUSY' : name === '.' ? 'EINVAL' : 'ENOTEMPTY', 'rmdir', path);
+    if (node === undefined) throw new FileError('ENOENT', 'rmdir', path);
+    requirePermission(location.directory, Permission.write, 'rmdir', path);
+    if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'rmdir', path);
+    if (!this.isEmpty(node)) throw new FileError('ENOTEMPTY', 'rmdir', path);
+    this.remove(location, node);
+  }
+
+  private remove(location: Location, node: Node): void {
+    const path = diskPathOf(node);
+    this.disk.remove(path);
+    this.unlinked(node);
+    this.entryChanged(location);
+    this.owner.boundary('remove', `/${path}`);
+  }
+
+  /** Moves a file or a directory, and atomically replaces what `to` names. */
+  rename(from: string, to: string): void {
+    const source = this.tree.resolve(from, 'rename', false);
+    const target = this.tree.resolve(to, 'rename', false);
+    const { node } = source;
+    const replaced = target.node;
+    const fail = (code: FileError['code']): FileError => new FileError(code, 'rename', from);
+    const contains = (outer: Node | undefined, inner: VirtualDirectory): boolean =>
+      [inner, ...ancestorsOf(inner)].some((each) => each === outer);
+    if (isDots(source.name) || isDots(target.name)) throw fail('EBUSY');
+    if (node === undefined) throw fail('ENOENT');
+    if (node.kind !== 'directory' && (source.hasSlash || target.hasSlash)) throw fail('ENOTDIR');
+    if (contains(node, target.directory)) throw fail('EINVAL');
+    if (contains(replaced, source.directory)) throw fail('ENOTEMPTY');
+    if (node === replaced) return;
+    for (const { directory } of [source, target]) requirePermission(directory, Permission.write, 'rename', from);
+    if (replaced !== undefined && replaced.kind !== node.kind)
+      throw fail(node.kind === 'directory' ? 'ENOTDIR' : 'EISDIR');
+    // Moving a directory rewrites its `..` entry.
+    if (node.kind === 'directory' && source.directory !== target.directory)
+      requirePermission(node, Permission.write, 'rename', from);
+    if (replaced?.kind === 'directory' && !this.isEmpty(replaced)) throw fail('ENOTEMPTY');
+    this.disk.rename(diskPathIn(source.directory, source.name), diskPathIn(target.directory, target.name));
+    Object.assign(inodeOf(node), { parent: target.directory, name: target.name, ctimeNs: this.owner.wallNs() });
+    this.entryChanged(source);
+    this.entryChanged(target);
+    if (replaced !== undefined) this.unlinked(replaced);
+    this.notify(node, 'rename', source.name);
+    this.owner.boundary('rename', pathOf(node));
+  }
+
+  private isEmpty(directory: VirtualDirectory): boolean {
+    return directory.live.size === 0 && this.tree.entries(directory).length === 0;
+  }
+
+  private requireFree({ directory, node, hasSlash }: Location, syscall: string, path: string): void {
+    if (node !== undefined) throw new FileError('EEXIST', syscall, path);
+    if (hasSlash) throw new FileError('ENOENT', syscall, path);
+    requirePermission(directory, Permission.write, syscall, path);
+  }
+
+  // --- Lookups and metadata
+
+  /** Returns the metadata of a path or a descriptor. With `follow` false, it is lstat(2). */
+  stat(file: string | number, follow = true): FileStatus {
+    const node = this.nodeOf(file, 'stat', follow);
+    const { type, mode, target, atimeNs, mtimeNs, ctimeNs, birthtimeNs } = inodeOf(node);
+    const common = { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino: this.tree.numberOf(node) };
+    if (node.kind === 'file')
+      return { ...common, links: node.links, size: type === 'symlink' ? fromText(target).length : sizeOf(node) };
+    // Btrfs also reports one link for every directory. Counting subdirectories would list the lower layer.
+    return { ...common, links: 1, size: blockBytes };
+  }
+
+  /** Changes the given attributes of a path or a descriptor, as chmod(2) and utimensat(2) do. */
+  setAttributes(file: string | number, attributes: Partial<FileAttributes>, follow = true): void {
+    const node = this.nodeOf(file, 'chmod', follow);
+    Object.assign(inodeOf(node), attributes, { ctimeNs: this.owner.wallNs() });
+    this.notifyChange(node);
+  }
+
+  /** Fails unless the path exists with these permissions: the sum of 4 (read), 2 (write) and 1 (execute). */
+  access(path: string, permissions = 0): void {
+    requirePermission(this.tree.existing(path, 'access'), permissions, 'access', path);
+  }
+
+  /** Returns the entries of a directory, sorted by name, without `.` and `..`. */
+  readdir(directory: string | number): { readonly name: string; readonly type: FileType }[] {
+    const node = this.nodeOf(directory, 'readdir', true);
+    if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'readdir', String(directory));
+    if (typeof directory === 'string') requirePermission(node, Permission.read, 'readdir', directory);
+    return this.tree.entries(node).map(([name, child]) => ({ name, type: inodeOf(child).type }));
+  }
+
+  /** Returns the target of a symbolic link. */
+  readlink(path: string): string {
+    const { type, target } = inodeOf(this.tree.existing(path, 'readlink', false));
+    if (type !== 'symlink') throw new FileError('EINVAL', 'readlink', path);
+    return target;
+  }
+
+  /** Returns the normalized path without symbolic links, as realpath(3) does. */
+  realpath(path: string): string {
+    return pathOf(this.tree.existing(path, 'realpath'));
+  }
+
+  /** Returns the size and the free space of the disk that holds `path`, in bytes. */
+  statfs(path: string): { readonly totalBytes: number; readonly freeBytes: number } {
+    this.tree.existing(path, 'statfs');
+    const freeBytes = Math.min(capacityBytes, this.disk.faults.fullAtBytes) - this.disk.usedSpaceBytes;
+    return { totalBytes: capacityBytes, freeBytes: Math.max(0, freeBytes) };
+  }
+
+  private nodeOf(file: string | number, syscall: string, follow: boolean): Node {
+    return typeof file === 'string' ? this.tree.existing(file, syscall, follow) : this.openFile(file, syscall).node;
+  }
+
+  // --- Watching for changes
 
   /**
-   * Ensures that the parent directory of `path` exists on the disk. It is created there if so far it exists
-   * only in the read-only lower layer or as a standard directory.
+   * Watches the inode at `path`, as inotify(7) does, for changes by any process of the machine. A directory
+   * also reports the changes to its entries. Returns a function that stops watching.
    */
-  private prepareParent(path: string, syscall: string): void {
-    const parent = parentOf(path);
-    if (this.find(parent)?.isDirectory !== true) this.require(path, syscall);
-    if (this.disk.isDirectory(parent.slice(1))) return;
-    this.prepareParent(parent, syscall);
-    this.disk.makeDirectory(parent.slice(1));
+  watch(path: string, watcher: FileWatcher): () => void {
+    const { owner } = this;
+    const inode = inodeOf(this.tree.existing(path, 'watch'));
+    const watchers = (inode.watchers ??= new Set());
+    let last = '';
+    const enqueue: FileWatcher = (event, name) => {
+      // inotify merges an event with an identical one that has not been read yet.
+      const key = `${event} ${name}`;
+      if (event === 'change' && key === last) return;
+      last = key;
+      const deliver = (): void => {
+        if (last === key) last = '';
+        if (watchers.has(enqueue)) watcher(event, name);
+      };
+      owner.post(deliver, notificationNs, owner.machine.cause);
+    };
+    const stop = (): void => void watchers.delete(enqueue);
+    watchers.add(enqueue);
+    owner.onEnd(stop);
+    return stop;
   }
 
-  private create(path: string, isDirectory: boolean, syscall: string): void {
-    if (this.find(path) !== null) throw new FileError('EEXIST', syscall, path);
-    this.prepareParent(path, syscall);
-    if (isDirectory) this.disk.makeDirectory(path.slice(1));
-    else this.writeToDisk(path, 0, new Uint8Array(0));
-    this.inodes.attributes.delete(path);
-    this.attributesOf(path).mtimeMs = toMs(this.owner.wallNs());
-    this.notify('rename', path);
+  private created(location: Location, node: Node, mode = inodeOf(node).mode): void {
+    const nowNs = this.owner.wallNs();
+    const times = { atimeNs: nowNs, mtimeNs: nowNs, ctimeNs: nowNs, birthtimeNs: nowNs };
+    Object.assign(inodeOf(node), times, { mode, parent: location.directory, name: location.name });
+    this.entryChanged(location);
+    this.owner.boundary('create', pathOf(node));
   }
 
-  private writeToDisk(path: string, position: number, bytes: Uint8Array): void {
-    const { disk } = this;
-    const faultsBefore = disk.faultsHit;
-    disk.write(path.slice(1), position, bytes);
-    if (disk.faultsHit > faultsBefore)
-      throw new FileError(disk.faults.fullAtBytes < Infinity ? 'ENOSPC' : 'EIO', 'write');
+  private changed(file: VirtualFile): void {
+    const inode = inodeOf(file);
+    inode.mtimeNs = inode.ctimeNs = this.owner.wallNs();
+    this.notifyChange(file);
   }
 
-  private copyUp(path: string): void {
-    this.require(path, 'write', false);
-    if (this.disk.sizeBytes(path.slice(1)) >= 0) return;
-    this.prepareParent(path, 'write');
-    this.writeToDisk(path, 0, this.readFile(path));
+  private unlinked(node: Node): void {
+    const inode = inodeOf(node);
+    inode.ctimeNs = this.owner.wallNs();
+    if (node.kind === 'file') this.notify(node, 'change', inode.name);
+    if (node.kind === 'directory' || node.links === 0) this.notify(node, 'rename', inode.name);
   }
 
-  /**
-   * Checks that `path` can be removed or replaced. If the file is open, preserves its contents for the open
-   * descriptors.
-   */
-  private prepareUnlink(path: string, syscall: string, isDirectory: boolean): void {
-    this.require(path, syscall, isDirectory);
-    if (isDirectory && this.list(path).length > 0) throw new FileError('ENOTEMPTY', syscall, path);
-    const holders = [...this.openFiles.values()].filter((file) => file.path === path);
-    if (isDirectory || holders.length === 0) return;
-    const orphan = `${orphanPrefix}${++this.inodes.count}`;
-    this.disk.write(orphan.slice(1), 0, this.readFile(path));
-    for (const file of holders) file.path = orphan;
+  private entryChanged({ directory, name }: Location): void {
+    const inode = inodeOf(directory);
+    inode.mtimeNs = inode.ctimeNs = this.owner.wallNs();
+    this.notify(directory, 'rename', name);
   }
 
-  private requireRemovable(path: string, syscall: string): void {
-    if (standardDirectories.includes(path) || (this.lower?.find(path) ?? null) !== null)
-      throw new FileError('EROFS', syscall, path);
+  private notifyChange(node: Node): void {
+    const { parent, name } = inodeOf(node);
+    if (parent !== null) this.notify(parent, 'change', name);
+    this.notify(node, 'change', name);
+  }
+
+  private notify(node: Node, ...event: Parameters<FileWatcher>): void {
+    for (const watcher of inodeOf(node).watchers ?? []) watcher(...event);
   }
 }
