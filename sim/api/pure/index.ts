@@ -128,12 +128,12 @@ export type {
 } from '../../world/disk/faults.ts';
 export {
   FileError,
-  type FileSystem,
   type FileErrorCode,
-  type FileEntry,
+  type FileType,
+  type FileWatcher,
   type FileAttributes,
-  type OpenOptions,
-} from '../../world/disk/filesystem.ts';
+} from '../../world/disk/inodes.ts';
+export type { FileStatus, FileSystem, OpenOptions } from '../../world/disk/filesystem.ts';
 export type { Dns } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
 export type { RandomStream } from '../../world/random.ts';

@@ -3,7 +3,11 @@
  */
 import real from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
-import { type FileEntry, isWithin, type LowerLayer } from '../../world/disk/filesystem.ts';
+import type { FileEntry, LowerLayer } from '../../world/disk/inodes.ts';
+
+/** Whether `path` is `ancestor` or lies beneath it. */
+export const isWithin = (path: string, ancestor: string): boolean =>
+  path === ancestor || path.startsWith(`${ancestor}/`);
 
 /** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */
 export function packageOf(file: string): string {
@@ -35,13 +39,21 @@ export class Mounts implements LowerLayer {
 
   find(path: string): FileEntry | null {
     const file = this.realPathOf(path);
-    if (file === null || !real.existsSync(file)) return null;
+    if (file === null) return this.mountedBelow(path).length > 0 ? { isDirectory: true, size: 0 } : null;
+    if (!real.existsSync(file)) return null;
     const stats = real.statSync(file);
     return { isDirectory: stats.isDirectory(), size: stats.size };
   }
 
   list(path: string): string[] {
-    return real.readdirSync(this.realPathOf(path) as string);
+    const folder = this.realPathOf(path);
+    return folder === null ? this.mountedBelow(path) : real.readdirSync(folder);
+  }
+
+  /** Returns the names in the directory `path` that lead to a mount point. */
+  private mountedBelow(path: string): string[] {
+    const below = [...this.folders.keys()].filter((mountPoint) => isWithin(mountPoint, path));
+    return below.map((mountPoint) => mountPoint.slice(path.length + 1).replace(/\/.*/, ''));
   }
 
   read(path: string): Uint8Array {

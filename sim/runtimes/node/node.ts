@@ -16,6 +16,7 @@ import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import { userFrames } from '../../run/location.ts';
 import { fullySimulated, ProcessHost, type RestartPolicy } from '../../run/process.ts';
 import type { AnyService, Service } from '../../run/service.ts';
+import { FileError } from '../../world/disk/inodes.ts';
 import { sessionOf } from './session.ts';
 import { NodeRuntime } from './supervisor.ts';
 
@@ -125,9 +126,11 @@ export function findProgram(api: string, program: string, stack: string | undefi
 
 function writeFiles({ files }: ProcessHost, contents: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(contents)) {
-    const path = posix.resolve('/app', name);
-    files.makeDirectories(posix.dirname(path));
-    files.write(files.open(path, { write: true, create: true }), new TextEncoder().encode(text));
-    files.syncNow(path);
+    try {
+      files.install(posix.resolve('/app', name), new TextEncoder().encode(text));
+    } catch (error) {
+      if (!(error instanceof FileError)) throw error;
+      throw new UsageError(`node(): \`files\` has "${name}", but one path cannot be both a file and a directory.`);
+    }
   }
 }

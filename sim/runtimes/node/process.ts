@@ -62,7 +62,7 @@ export interface Remote<Calls> {
  * built-in programs, such as the etcd gateway, do not have them.
  */
 export type ProcessApi = EventEmitter &
-  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'argv' | 'stdout' | 'stderr'>>;
+  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>>;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
 export interface ActiveHandle {
@@ -95,6 +95,8 @@ export class NodeProcess {
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
   readonly activeHandles = new Set<ActiveHandle>();
+  /** What Node's native code does after the `exit` event, as with atexit(3). A fatal signal skips it. */
+  readonly atExit: (() => void)[] = [];
   /**
    * Callbacks that run once, when the process has finished handling the current event and its event loop is
    * idle.
@@ -252,6 +254,7 @@ export class NodeProcess {
           "an 'exit' handler started a timer or a call, which will never complete",
         );
     }
+    for (const work of this.atExit.splice(0)) work();
     // Read the exit code again, because an 'exit' handler may have changed it, possibly to a string.
     const exitCode: unknown = this.api.exitCode;
     this.end(Number(exitCode ?? 0), thrown);

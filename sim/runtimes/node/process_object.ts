@@ -9,7 +9,7 @@ import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { msg } from '../../base/message.ts';
 import { builtinOf, defineBuiltin } from './builtins.ts';
-import { fileError } from './fs.ts';
+import { fileError } from './fs/errors.ts';
 import { Exit, type NodeProcess, notSimulatedStub } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 

@@ -1,12 +1,12 @@
 /**
  * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
  */
-import type { DiskErrorCode, LogLevel } from '../../../core/ports.ts';
+import type { LogLevel } from '../../../core/ports.ts';
 import { fullySimulated, type ProcessHost } from '../../run/process.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLocation } from '../../trace/violation.ts';
-import { FileError } from '../../world/disk/filesystem.ts';
+import { FileError } from '../../world/disk/inodes.ts';
 import type {
   ListenOptions,
   TcpAddress,
@@ -72,7 +72,7 @@ export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log']) {
   const { host } = process;
   const mounts = new Mounts();
-  host.files.lower = mounts;
+  host.files.mount(mounts);
   return {
     ...timerCalls(process),
     ...socketCalls(process),
@@ -202,33 +202,35 @@ function socketCalls(process: RemoteProcess) {
 }
 
 /** The outcome of a call on the filesystem. */
-export type FileResult = { readonly value: unknown } | Pick<FileError, 'code' | 'syscall' | 'path'>;
+export type FileResult = { readonly value: unknown } | Pick<FileError, 'code'>;
 
-/** The delay until `fs.watch` reports a change. */
-const notificationNs = 50_000;
+function fileResultOf(call: () => unknown): FileResult {
+  try {
+    return { value: call() };
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    return { code: error.code };
+  }
+}
 
 function fileCalls(process: RemoteProcess) {
-  const { host } = process;
+  const { files } = process.host;
   const unwatchers = new Map<number, () => void>();
   return {
-    /** Calls a synchronous method of `FileSystem`. */
-    file(call: NamedCall): FileResult {
-      try {
-        return { value: dispatch(host.files, call) };
-      } catch (error) {
-        if (!(error instanceof FileError)) throw error;
-        return { code: error.code, syscall: error.syscall, path: error.path };
-      }
+    /** Calls a method of `FileSystem` that takes and returns only data. */
+    file: (call: NamedCall): FileResult => fileResultOf(() => dispatch(files, call)),
+    fsync(descriptor: number, callback: CallbackId<[FileError['code'] | null]>): void {
+      const result = fileResultOf(() => files.fsync(descriptor, (error) => process.invoke(callback, error)));
+      if ('code' in result) process.post(callback, result.code);
     },
-    sync: (path: string, callback: CallbackId<[DiskErrorCode | null]>): void =>
-      host.files.sync(path, (error) => process.invoke(callback, error)),
-    watchFiles(callback: CallbackId<[event: string, path: string]>): void {
-      const watcher = (event: string, path: string): void =>
-        host.post(() => process.invoke(callback, event, path), notificationNs);
-      host.files.watchers.add(watcher);
-      unwatchers.set(callback, () => host.files.watchers.delete(watcher));
+    watchFile: (path: string, callback: CallbackId<[event: string, name: string]>): FileResult =>
+      fileResultOf(() => {
+        unwatchers.set(callback, files.watch(path, (event, name) => process.invoke(callback, event, name)));
+      }),
+    unwatchFile(callback: number): void {
+      unwatchers.get(callback)?.();
+      unwatchers.delete(callback);
     },
-    unwatchFiles: (callback: number): void => unwatchers.get(callback)?.(),
   };
 }
 

@@ -9,7 +9,7 @@ import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
 import { Channel } from './channel.ts';
 import { compileModule, installGlobals, startProgram } from './modules.ts';
-import { installFs } from './fs.ts';
+import { installFs } from './fs/module.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';

@@ -1,0 +1,115 @@
+/**
+ * `node:fs` for simulated processes. It is Node's own JavaScript, evaluated again for each process over
+ * simulated bindings:
+ *
+ *     fs, fs/promises, streams, Dir, cp, rm, glob     Node's own: validation, errors, the order of calls
+ *     binding.ts, thread_pool.ts, requests.ts         what Node's C++ and libuv do
+ *     sim/world/disk/filesystem.ts                    what Linux does
+ *
+ * No module of a process's instance refers to the thread's own `fs` or its binding, so no call or option can
+ * reach the real disk.
+ */
+import { Blob } from 'node:buffer';
+import type * as NodeFs from 'node:fs';
+import { ReadableStream } from 'node:stream/web';
+import { defineBuiltin } from '../builtins.ts';
+import { instantiateBuiltin, requireInternal } from '../internals.ts';
+import type { Callback, NodeProcess } from '../process.ts';
+import { bindingsOf, type NativeFileHandle } from './binding.ts';
+import { codedError, orUndefined } from './errors.ts';
+
+type Exports = Record<string, unknown>;
+
+/** The modules that use the `fs` binding, directly or through each other. */
+const ownModules = /^(?:fs$|fs\/|internal\/fs\/|internal\/streams\/fast-utf8-stream$)/;
+
+/** One process's instances of Node's `fs` modules. */
+class FsModules {
+  private readonly process: NodeProcess;
+  private readonly bindings: Record<string, object>;
+  private readonly loaded = new Map<string, { exports: object }>();
+
+  constructor(process: NodeProcess) {
+    this.process = process;
+    this.bindings = bindingsOf(process);
+  }
+
+  /** Returns a module's exports, or undefined for one that processes share. */
+  require(id: string): object | undefined {
+    const known = this.loaded.get(id);
+    if (known !== undefined) return known.exports;
+    const module = { exports: ownModules.test(id) ? {} : this.substitute(id) };
+    if (module.exports === undefined) return undefined;
+    const own = module as { exports: Exports };
+    this.loaded.set(id, own);
+    if (!ownModules.test(id)) return own.exports;
+    const { bindings, process } = this;
+    instantiateBuiltin(id, { modules: (name) => this.require(name), bindings, process: process.api, module: own });
+    adjust(id, own.exports);
+    return own.exports;
+  }
+
+  /** Returns the parts of a shared module that would otherwise lead to the real disk or depend on the host. */
+  private substitute(id: string): object | undefined {
+    if (id === 'internal/blob') return { createBlobFromFilePath: this.readBlob.bind(this) };
+    if (id === 'internal/webstreams/adapters') return { newReadableStreamFromStreamBase: webStreamOf };
+    if (id !== 'internal/util') return undefined;
+    const defineLazyProperties = (target: object, from: string, names: readonly string[]): void => {
+      for (const name of names) {
+        const set = (value: unknown): void => void Object.defineProperty(target, name, { value, writable: true });
+        const get = (): unknown => Reflect.get(this.require(from) ?? (requireInternal(from) as object), name);
+        Object.defineProperty(target, name, { get, set, enumerable: true, configurable: true });
+      }
+    };
+    const overrides = Object.getOwnPropertyDescriptors({ isWindows: false, isMacOS: false, defineLazyProperties });
+    return Object.create(requireInternal(id) as object, overrides);
+  }
+
+  /** Unlike Node's, this Blob holds a copy, so it stays readable after the file has changed. */
+  private readBlob(path: string, options: { readonly type: string }): Blob {
+    const bytes = orUndefined(() => (this.require('fs') as typeof NodeFs).readFileSync(path));
+    if (bytes === undefined) throw codedError('ERR_INVALID_ARG_VALUE', 'Unable to open file as blob', TypeError);
+    return new Blob([bytes], options);
+  }
+}
+
+/** Changes the few exports of Node's modules that cannot stay as they are. */
+function adjust(id: string, exports: Exports): void {
+  const { toUnixTimestamp, cpSyncFn } = exports as Record<string, Callback | undefined>;
+  // For a negative time, Node reads the real clock.
+  if (id === 'internal/fs/utils')
+    exports['toUnixTimestamp'] = (time: unknown, name: unknown) =>
+      toUnixTimestamp?.(typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time, name);
+  // With a filter, Node 22 and later copy a directory in JavaScript, as Node 20 always does.
+  if (id === 'internal/fs/cp/cp-sync')
+    exports['cpSyncFn'] = (from: unknown, to: unknown, options: Exports) =>
+      cpSyncFn?.(from, to, { ...options, filter: options['filter'] ?? (() => true) });
+}
+
+/** The stream of `FileHandle.readableWebStream` on Node 20, where it reads the native handle directly. */
+function webStreamOf(handle: NativeFileHandle, _: unknown, { ondone }: { ondone: () => void }): ReadableStream {
+  let isDone = false;
+  const finish = (): void => {
+    if (!isDone) ondone();
+    isDone = true;
+  };
+  return new ReadableStream({
+    async pull(controller) {
+      const bytes = new Uint8Array(65_536);
+      const count = await handle.read(bytes);
+      if (isDone) return;
+      if (count > 0) return controller.enqueue(bytes.buffer.slice(0, count));
+      controller.close();
+      finish();
+    },
+    cancel: finish,
+  });
+}
+
+const modulesOf = (process: NodeProcess): FsModules => new FsModules(process);
+
+/** Gives each process its own `node:fs`. */
+export function installFs(): void {
+  for (const id of ['fs', 'fs/promises'])
+    defineBuiltin(id, (process) => process.own(modulesOf).require(id) as object);
+}

@@ -1,0 +1,468 @@
+/**
+ * The requests of Node's native `fs` binding, each as the system calls that libuv makes for it. They have the
+ * binding's names and arguments. A request that waits between two system calls is a generator (see
+ * thread_pool.ts), and the same code serves the `Sync`, callback and Promise forms.
+ */
+import { constants } from 'node:fs';
+import { blockBytes, type FileStatus, type FileSystem } from '../../../world/disk/filesystem.ts';
+import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
+import { internalBinding } from '../internals.ts';
+import type { NodeProcess } from '../process.ts';
+import { createProxy } from '../protocol.ts';
+import { codeOf, fileError, type NativePath, orUndefined, textOf } from './errors.ts';
+import type { Steps } from './thread_pool.ts';
+
+/** The system calls that take and return only data. */
+type Files = Omit<FileSystem, 'mount' | 'install' | 'fsync' | 'watch'>;
+/** A file offset. Anything but a whole number from 0 means the descriptor's own offset. */
+type Position = number | bigint | null | undefined;
+type Encoding = BufferEncoding | 'buffer' | null | undefined;
+
+const { O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_DSYNC, O_SYNC, O_DIRECTORY, O_NOFOLLOW } =
+  constants;
+
+/** The user and the group of every process and every file. */
+const ownerId = 1000;
+/**
+ * Linux copies a large write into the page cache piece by piece. Readers see the pieces arrive, and SIGKILL
+ * ends the write between two of them.
+ */
+const pieceBytes = 256 * 1024;
+const pieceNs = 150_000;
+const nsPerSecond = 1_000_000_000n;
+const ext4Magic = 0xef53;
+const { statFsValues } = internalBinding('fs') as { readonly statFsValues: Float64Array };
+
+const typeBits: Readonly<Record<FileType, number>> = {
+  file: constants.S_IFREG,
+  directory: constants.S_IFDIR,
+  symlink: constants.S_IFLNK,
+  device: constants.S_IFCHR,
+};
+
+/** libuv's `uv_dirent_type_t`. */
+export const direntTypes: Readonly<Record<FileType, number>> = { file: 1, directory: 2, symlink: 3, device: 6 };
+
+/** The paths that open a standard stream again. */
+const standardStreams = new Map(
+  ['stdin', 'stdout', 'stderr'].flatMap((name, descriptor) =>
+    [`/dev/${name}`, `/dev/fd/${descriptor}`, `/proc/self/fd/${descriptor}`].map((path) => [path, descriptor] as const),
+  ),
+);
+
+/** Encodes a name as the `encoding` option asks. */
+export function encodeName(name: string, encoding: Encoding): string | Buffer {
+  return encoding === 'buffer' ? Buffer.from(name) : encoding ? Buffer.from(name).toString(encoding) : name;
+}
+
+/** Returns the 18 fields of a `uv_stat_t`, in the binding's order. */
+export function statFields(status: FileStatus): bigint[] {
+  const { type, mode, links, ino, size } = status;
+  const blocks = type === 'symlink' ? 0 : Math.ceil(size / blockBytes) * (blockBytes / 512);
+  const times = [status.atimeNs, status.mtimeNs, status.ctimeNs, status.birthtimeNs].flatMap((ns) => {
+    const fraction = ((ns % nsPerSecond) + nsPerSecond) % nsPerSecond;
+    return [(ns - fraction) / nsPerSecond, fraction];
+  });
+  const fields = [1, mode | typeBits[type], links, ownerId, ownerId, 0, blockBytes, ino, size, blocks];
+  return [...fields.map(BigInt), ...times];
+}
+
+/** Packs fields into the array type that the `bigint` option asks for. */
+export function packFields(fields: readonly bigint[], bigint: unknown): Float64Array | BigInt64Array {
+  return bigint === true ? BigInt64Array.from(fields) : Float64Array.from(fields, Number);
+}
+
+function offsetOf(position: Position): number {
+  const offset = typeof position === 'bigint' ? Number(position) : position;
+  return typeof offset === 'number' && Number.isInteger(offset) && offset >= 0 ? offset : -1;
+}
+
+const bytesOf = (view: ArrayBufferView, start = 0, length = view.byteLength - start): Buffer =>
+  Buffer.from(view.buffer, view.byteOffset + start, length);
+
+/** Converts the seconds of `utimes` to attributes. libuv keeps whole microseconds. */
+function timesOf(atime: number, mtime: number): Partial<FileAttributes> {
+  const toNs = (seconds: number): bigint => BigInt(Math.round(seconds * 1e6)) * 1000n;
+  return {
+    ...(Number.isFinite(atime) && { atimeNs: toNs(atime) }),
+    ...(Number.isFinite(mtime) && { mtimeNs: toNs(mtime) }),
+  };
+}
+
+/** One process's system calls on files, as Node's `fs` needs them. */
+export class FileCalls {
+  private readonly process: NodeProcess;
+
+  constructor(process: NodeProcess) {
+    this.process = process;
+  }
+
+  /** Returns the system calls. Their errors name this `syscall` and these paths, as the program gave them. */
+  as(syscall: string, ...paths: NativePath[]): Files {
+    return createProxy((call) => {
+      const result = this.process.system.call.file(call);
+      if ('code' in result) throw fileError(result.code, syscall, ...paths);
+      return result.value;
+    }) as Files;
+  }
+
+  /** Prefixes a relative path with the working directory. `..` is left to the filesystem, because of links. */
+  absolute(path: NativePath): string {
+    const text = textOf(path);
+    return text === '' || text.startsWith('/') ? text : `${this.process.api.cwd?.() ?? ''}/${text}`;
+  }
+
+  /** Returns a path's metadata, or undefined if `stat` fails. */
+  find(path: NativePath, follow = true): FileStatus | undefined {
+    return orUndefined(() => this.as('stat').stat(this.absolute(path), follow));
+  }
+}
+
+/** Each public method implements the binding's function of the same name. */
+export class Requests {
+  readonly #process: NodeProcess;
+  readonly #calls: FileCalls;
+  /** The flags with which each descriptor was opened. */
+  readonly #flags = new Map<number, number>();
+  /** Writes the rest of the large write that is in progress. It stands for waiting for the inode's lock. */
+  #finishWrite: (() => void) | null = null;
+
+  constructor(process: NodeProcess) {
+    this.#process = process;
+    this.#calls = new FileCalls(process);
+  }
+
+  #masked(mode: number): number {
+    return mode & 0o7777 & ~(this.#process.api.umask?.() ?? 0o022);
+  }
+
+  // --- Descriptors
+
+  open(path: NativePath, flags: number, mode: number): number {
+    return this.#open(path, flags, mode, this.#calls.as('open', path));
+  }
+
+  #open(path: NativePath, flags: number, mode: number, files: Files): number {
+    const absolute = this.#calls.absolute(path);
+    const has = (flag: number): boolean => (flags & flag) !== 0;
+    const descriptor =
+      standardStreams.get(absolute) ??
+      files.open(absolute, {
+        read: !has(O_WRONLY),
+        write: has(O_WRONLY | O_RDWR),
+        append: has(O_APPEND),
+        create: has(O_CREAT),
+        exclusive: has(O_EXCL),
+        truncate: has(O_TRUNC),
+        directory: has(O_DIRECTORY),
+        noFollow: has(O_NOFOLLOW),
+        mode: this.#masked(mode),
+      });
+    this.#flags.set(descriptor, flags);
+    return descriptor;
+  }
+
+  close(descriptor: number): void {
+    if (descriptor <= 2) return;
+    this.#finishWrite?.();
+    this.#calls.as('close').close(descriptor);
+  }
+
+  read(descriptor: number, view: ArrayBufferView, start: number, length: number, at: Position): Steps<number> {
+    return this.readBuffers(descriptor, [bytesOf(view, start, length)], at);
+  }
+
+  *readBuffers(descriptor: number, views: readonly ArrayBufferView[], at: Position): Steps<number> {
+    const files = this.#calls.as('read');
+    const delayNs = files.drawReadDelayNs();
+    if (delayNs > 0) yield delayNs;
+    const length = views.reduce((sum, view) => sum + view.byteLength, 0);
+    const bytes = bytesOf(files.read(descriptor, length, offsetOf(at)));
+    let copied = 0;
+    for (const view of views) if (copied < bytes.length) copied += bytes.copy(bytesOf(view), 0, copied);
+    return copied;
+  }
+
+  readFileUtf8(file: NativePath | number, flags: number): string {
+    const descriptor = typeof file === 'number' ? file : this.open(file, flags, 0o666);
+    try {
+      const pieces: Uint8Array[] = [];
+      do pieces.push(this.#calls.as('read').read(descriptor, pieceBytes));
+      while (pieces.at(-1)?.length === pieceBytes);
+      return Buffer.concat(pieces).toString();
+    } finally {
+      if (descriptor !== file) this.close(descriptor);
+    }
+  }
+
+  writeBuffer(descriptor: number, view: ArrayBufferView, start: number, length: number, at: Position): Steps<number> {
+    return this.#write(descriptor, bytesOf(view, start, length), offsetOf(at));
+  }
+
+  writeBuffers(descriptor: number, views: readonly ArrayBufferView[], at: Position): Steps<number> {
+    return this.#write(descriptor, Buffer.concat(views.map((view) => bytesOf(view))), offsetOf(at));
+  }
+
+  writeString(descriptor: number, text: string, at: Position, encoding: unknown): Steps<number> {
+    const known = typeof encoding === 'string' && Buffer.isEncoding(encoding) ? encoding : 'utf8';
+    return this.#write(descriptor, Buffer.from(text, known), offsetOf(at));
+  }
+
+  *writeFileUtf8(file: NativePath | number, text: string, flags: number, mode: number): Steps {
+    const descriptor = typeof file === 'number' ? file : this.open(file, flags, mode);
+    try {
+      for (let rest = Buffer.from(text); rest.length > 0; )
+        rest = rest.subarray(yield* this.#write(descriptor, rest, -1));
+    } finally {
+      if (descriptor !== file) this.close(descriptor);
+    }
+  }
+
+  /** Like libuv, writes until all is written or a call fails, and reports that error only if nothing was. */
+  *#write(descriptor: number, bytes: Buffer, offset: number, files = this.#calls.as('write')): Steps<number> {
+    if (descriptor === 1 || descriptor === 2) {
+      this.#process.system.send.print(descriptor === 1 ? 'info' : 'error', bytes.toString());
+      return bytes.length;
+    }
+    this.#finishWrite?.();
+    const flags = this.#flags.get(descriptor) ?? 0;
+    let written = 0;
+    let isDone = false;
+    const writePiece = (): boolean => {
+      if (isDone) return false;
+      // Copy the piece, because posting a small Buffer to another thread would clone its whole memory pool.
+      const piece = new Uint8Array(bytes.subarray(written, written + pieceBytes));
+      const write = (): number => files.write(descriptor, piece, offset < 0 ? -1 : offset + written);
+      const count = written === 0 ? write() : (orUndefined(write) ?? 0);
+      written += count;
+      isDone = count === 0 || written === bytes.length;
+      return !isDone;
+    };
+    const finish = (): void => {
+      while (writePiece());
+      this.#finishWrite = null;
+    };
+    // Appends are atomic for other processes too, so no time may pass between their pieces.
+    if ((flags & O_APPEND) !== 0) finish();
+    while (writePiece()) {
+      this.#finishWrite = finish;
+      yield pieceNs;
+    }
+    if (this.#finishWrite === finish) this.#finishWrite = null;
+    if ((flags & (O_SYNC | O_DSYNC)) !== 0) yield* this.fsync(descriptor);
+    return written;
+  }
+
+  ftruncate(descriptor: number, size: number): void {
+    this.#finishWrite?.();
+    this.#calls.as('ftruncate').ftruncate(descriptor, size);
+  }
+
+  *fsync(descriptor: number): Steps {
+    if (descriptor > 2) yield { descriptor, syscall: 'fsync' };
+  }
+
+  *fdatasync(descriptor: number): Steps {
+    if (descriptor > 2) yield { descriptor, syscall: 'fdatasync' };
+  }
+
+  *copyFile(from: NativePath, to: NativePath, mode: number | null | undefined): Steps {
+    const files = this.#calls.as('copyfile', from, to);
+    const has = (flag: number): boolean => ((mode ?? 0) & flag) !== 0;
+    const source = this.#open(from, 0, 0, files);
+    let target = -1;
+    try {
+      const status = files.stat(source);
+      target = this.#open(to, O_WRONLY | O_CREAT | (has(constants.COPYFILE_EXCL) ? O_EXCL : 0), status.mode, files);
+      if (files.stat(target).ino === status.ino) return;
+      files.ftruncate(target, 0);
+      files.setAttributes(target, { mode: status.mode });
+      // ext4 cannot share blocks between files.
+      if (has(constants.COPYFILE_FICLONE_FORCE)) throw fileError('ENOTSUP', 'copyfile', from, to);
+      for (let offset = 0, count = 1; offset < status.size && count > 0; offset += count) {
+        if (offset > 0) yield pieceNs;
+        count = yield* this.#write(target, bytesOf(files.read(source, pieceBytes, offset)), -1, files);
+      }
+    } catch (error) {
+      if (target >= 0) orUndefined(() => this.unlink(to));
+      throw error;
+    } finally {
+      for (const descriptor of [source, target]) this.close(descriptor);
+    }
+  }
+
+  // --- Names
+
+  /** With `recursive`, returns the first directory that it created. */
+  mkdir(path: NativePath, mode: number, recursive: boolean): string | undefined {
+    const calls = this.#calls;
+    const files = calls.as('mkdir', path);
+    let first: string | undefined;
+    for (const missing = [textOf(path)]; missing.length > 0; ) {
+      const next = missing.pop() as string;
+      try {
+        files.mkdir(calls.absolute(next), this.#masked(mode) & 0o1777);
+        first ??= next;
+      } catch (error) {
+        const code = codeOf(error);
+        const parent = next.slice(0, Math.max(0, next.lastIndexOf('/')));
+        if (recursive && code === 'ENOENT' && parent !== '') missing.push(next, parent);
+        else if (!recursive || code !== 'EEXIST') throw error;
+        else if (files.stat(calls.absolute(next)).type !== 'directory')
+          throw missing.length > 0 ? fileError('ENOTDIR', 'mkdir', path) : error;
+      }
+    }
+    return recursive ? first : undefined;
+  }
+
+  mkdtemp(prefix: NativePath, encoding: Encoding): string | Buffer {
+    const files = this.#calls.as('mkdtemp', `${textOf(prefix)}XXXXXX`);
+    for (;;) {
+      const suffix = this.#process.random.below(36 ** 6).toString(36);
+      const path = textOf(prefix) + suffix.padStart(6, '0');
+      if (this.#calls.find(path, false) !== undefined) continue;
+      files.mkdir(this.#calls.absolute(path), this.#masked(0o700));
+      return encodeName(path, encoding);
+    }
+  }
+
+  rmdir(path: NativePath): void {
+    this.#calls.as('rmdir', path).rmdir(this.#calls.absolute(path));
+  }
+
+  unlink(path: NativePath): void {
+    this.#calls.as('unlink', path).unlink(this.#calls.absolute(path));
+  }
+
+  /** Removes a tree. Node 24 has checked `force` and `recursive` before it calls this. */
+  rmSync(path: NativePath): void {
+    const files = this.#calls.as('rm', path);
+    const remove = (absolute: string, type: FileType | undefined): void => {
+      if (type === 'directory') {
+        for (const entry of files.readdir(absolute)) remove(`${absolute}/${entry.name}`, entry.type);
+        files.rmdir(absolute);
+      } else if (type !== undefined) files.unlink(absolute);
+    };
+    remove(this.#calls.absolute(path), this.#calls.find(path, false)?.type);
+  }
+
+  rename(from: NativePath, to: NativePath): void {
+    this.#calls.as('rename', from, to).rename(this.#calls.absolute(from), this.#calls.absolute(to));
+  }
+
+  link(from: NativePath, to: NativePath): void {
+    this.#calls.as('link', from, to).link(this.#calls.absolute(from), this.#calls.absolute(to));
+  }
+
+  symlink(target: NativePath, path: NativePath): void {
+    this.#calls.as('symlink', target, path).symlink(textOf(target), this.#calls.absolute(path));
+  }
+
+  // --- Lookups
+
+  access(path: NativePath, mode: number | null | undefined): void {
+    this.#calls.as('access', path).access(this.#calls.absolute(path), mode ?? 0);
+  }
+
+  existsSync(path: NativePath): boolean {
+    return this.#calls.find(path) !== undefined;
+  }
+
+  /** Returns 0 for a file, 1 for a directory, and a negative number for an error. */
+  internalModuleStat(...args: unknown[]): number {
+    // Some releases of Node 22 pass the binding itself before the path.
+    const status = this.#calls.find(args.at(-1) as NativePath);
+    return status === undefined ? -2 : Number(status.type === 'directory');
+  }
+
+  stat(path: NativePath, bigint: unknown, _request: unknown, throwIfNoEntry?: boolean): object | undefined {
+    return this.#stat('stat', path, bigint, throwIfNoEntry);
+  }
+
+  lstat(path: NativePath, bigint: unknown, _request: unknown, throwIfNoEntry?: boolean): object | undefined {
+    return this.#stat('lstat', path, bigint, throwIfNoEntry);
+  }
+
+  #stat(syscall: string, path: NativePath, bigint: unknown, throwIfNoEntry = true): object | undefined {
+    try {
+      const status = this.#calls.as(syscall, path).stat(this.#calls.absolute(path), syscall === 'stat');
+      return packFields(statFields(status), bigint);
+    } catch (error) {
+      if (throwIfNoEntry || !['ENOENT', 'ENOTDIR'].includes(codeOf(error))) throw error;
+      return undefined;
+    }
+  }
+
+  fstat(descriptor: number, bigint: unknown): object {
+    return packFields(statFields(this.#calls.as('fstat').stat(descriptor)), bigint);
+  }
+
+  statfs(path: NativePath, bigint: unknown): object {
+    const { totalBytes, freeBytes } = this.#calls.as('statfs', path).statfs(this.#calls.absolute(path));
+    const [blocks, free] = [totalBytes / blockBytes, Math.floor(freeBytes / blockBytes)];
+    // Later releases added the fragment size, between the block size and the counts.
+    const sizes = Array.from({ length: statFsValues.length - 6 }, () => blockBytes);
+    return packFields([ext4Magic, ...sizes, blocks, free, free, blocks, blocks].map(BigInt), bigint);
+  }
+
+  readdir(path: NativePath, encoding: Encoding, withTypes: boolean): unknown[] {
+    const entries = this.#calls.as('scandir', path).readdir(this.#calls.absolute(path));
+    const names = entries.map(({ name }) => encodeName(name, encoding));
+    return withTypes ? [names, entries.map(({ type }) => direntTypes[type])] : names;
+  }
+
+  readlink(path: NativePath, encoding: Encoding): string | Buffer {
+    return encodeName(this.#calls.as('readlink', path).readlink(this.#calls.absolute(path)), encoding);
+  }
+
+  realpath(path: NativePath, encoding: Encoding): string | Buffer {
+    return encodeName(this.#calls.as('realpath', path).realpath(this.#calls.absolute(path)), encoding);
+  }
+
+  // --- Metadata
+
+  chmod(path: NativePath, mode: number): void {
+    this.#setAttributes('chmod', path, { mode: mode & 0o7777 });
+  }
+
+  fchmod(descriptor: number, mode: number): void {
+    this.#setAttributes('fchmod', descriptor, { mode: mode & 0o7777 });
+  }
+
+  utimes(path: NativePath, atime: number, mtime: number): void {
+    this.#setAttributes('utime', path, timesOf(atime, mtime));
+  }
+
+  lutimes(path: NativePath, atime: number, mtime: number): void {
+    this.#setAttributes('lutime', path, timesOf(atime, mtime));
+  }
+
+  futimes(descriptor: number, atime: number, mtime: number): void {
+    this.#setAttributes('futime', descriptor, timesOf(atime, mtime));
+  }
+
+  chown(path: NativePath, uid: number, gid: number): void {
+    this.#setOwner('chown', path, [uid, gid]);
+  }
+
+  lchown(path: NativePath, uid: number, gid: number): void {
+    this.#setOwner('lchown', path, [uid, gid]);
+  }
+
+  fchown(descriptor: number, uid: number, gid: number): void {
+    this.#setOwner('fchown', descriptor, [uid, gid]);
+  }
+
+  /** Only root can give a file away (chown(2)), so the owner never changes. An id of -1 keeps it. */
+  #setOwner(syscall: string, file: NativePath | number, ids: readonly number[]): void {
+    this.#setAttributes(syscall, file, {});
+    if (ids.some((id) => id !== ownerId && (id | 0) !== -1))
+      throw fileError('EPERM', syscall, ...(typeof file === 'number' ? [] : [file]));
+  }
+
+  #setAttributes(syscall: string, file: NativePath | number, attributes: Partial<FileAttributes>): void {
+    const calls = this.#calls;
+    if (typeof file === 'number') calls.as(syscall).setAttributes(file, attributes);
+    else calls.as(syscall, file).setAttributes(calls.absolute(file), attributes, !syscall.startsWith('l'));
+  }
+}
