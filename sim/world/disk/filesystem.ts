@@ -14,6 +14,7 @@
  */
 import { fromText } from '../../../core/base/bytes.ts';
 import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.ts';
+import type { BoundaryKind } from '../boundaries.ts';
 import type { RandomStream } from '../random.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
 import { type Node, type VirtualDirectory, VirtualFile } from './files.ts';
@@ -88,7 +89,7 @@ export interface FileSystemOwner {
   wallNs(): bigint;
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
-  boundary(kind: 'create' | 'truncate' | 'write' | 'rename' | 'remove' | 'sync' | 'synced', path: string): void;
+  boundary(kind: BoundaryKind, path: string): void;
 }
 
 interface OpenFile {
