@@ -24,6 +24,7 @@ import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Property } from '../trace/violation.ts';
+import { writtenBytesAt } from '../world/disk/inodes.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
@@ -621,6 +622,6 @@ function readFile({ dns, endpoints, lanes }: World, name: string, path: string):
         .map((lane) => lane.name)
         .join(', ')}.`,
     );
-  const bytes = machine.disk.peek(path.replace(/^\//, ''));
+  const bytes = writtenBytesAt(machine.disk, path);
   return bytes === null ? null : toText(fromBytes(bytes));
 }

@@ -141,9 +141,6 @@ export {
   type FileAttributes,
 } from '../../world/disk/inodes.ts';
 export type { FileStatus, FileSystem, OpenOptions } from '../../world/disk/filesystem.ts';
-||||||| 8b09c008
-  type OpenOptions,
-} from '../../world/disk/filesystem.ts';
 export type { Boundary, BoundaryKind } from '../../world/boundaries.ts';
 export type { Dns } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';

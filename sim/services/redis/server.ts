@@ -33,7 +33,7 @@ interface Node {
 }
 
 export function startRedis(process: NodeProcess): void {
-  const { call } = process.remote<RedisCalls>();
+  const { call, send } = process.remote<RedisCalls>();
   const {
     read,
     readText,
@@ -60,8 +60,8 @@ export function startRedis(process: NodeProcess): void {
       remove: unlink,
       list,
       sync: (path, then) =>
-        process.system.send.sync(
-          `/${path}`,
+        send.sync(
+          path,
           process.registerOnce((error) => then(error)),
         ),
     },

@@ -8,7 +8,7 @@ import { checkInput, wholeNumber } from '../../base/input.ts';
 import type { ProcessHost } from '../../run/process.ts';
 import type { Service } from '../../run/service.ts';
 import { filesOf } from '../../runtimes/callback/files.ts';
-import { dispatch, type NamedCall } from '../../runtimes/node/protocol.ts';
+import { type CallbackId, dispatch, type NamedCall } from '../../runtimes/node/protocol.ts';
 import { sessionOf } from '../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../runtimes/node/system_calls.ts';
 
@@ -28,6 +28,7 @@ export interface RedisCalls {
   members(): readonly number[];
   /** Calls a synchronous method of the callback runtime's `Files`. */
   disk(call: NamedCall): unknown;
+  sync(path: string, callback: CallbackId<[error: string | null]>): void;
 }
 
 const optionsSchema = z.strictObject({ members: wholeNumber(1, membersMax).optional() });
@@ -49,9 +50,10 @@ export function redis(options: RedisOptions = {}): Service<undefined> {
       const session = sessionOf(world);
       const start = (host: ProcessHost): object => {
         const files = filesOf(host);
-        startBuiltIn(host, 'redis', (): RedisCalls => ({
+        startBuiltIn(host, 'redis', (process): RedisCalls => ({
           members: () => members,
           disk: (call) => dispatch(files, call),
+          sync: (path, callback) => files.sync(path, (error) => process.invoke(callback, error)),
         }));
         return {};
       };

@@ -347,6 +347,21 @@ export class Tree {
   }
 }
 
+/**
+ * Returns the contents of a file on a disk, for checkers. It follows symbolic links. Returns null if there is no
+ * such file, or if it is an unchanged file of the lower layer.
+ */
+export function writtenBytesAt(disk: VirtualDisk, path: string): Uint8Array | null {
+  if (!inodeCounts.has(disk.root)) return disk.peek(path.replace(/^\//, ''));
+  try {
+    const node = new Tree(disk).existing(`/${path}`, 'open');
+    return node.kind === 'file' && inodeOf(node).lowerFile === null ? node.read(0, node.size) : null;
+  } catch (error) {
+    if (error instanceof FileError) return null;
+    throw error;
+  }
+}
+
 /** Returns the contents of a file that are still in the lower layer, or null for any other file. */
 export function lowerBytesOf(file: VirtualFile): Uint8Array | null {
   const { lowerFile } = inodeOf(file);
