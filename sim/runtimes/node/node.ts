@@ -130,7 +130,9 @@ function writeFiles({ files }: ProcessHost, contents: Readonly<Record<string, st
       files.install(posix.resolve('/app', name), new TextEncoder().encode(text));
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
-      throw new UsageError(`node(): \`files\` has "${name}", but one path cannot be both a file and a directory.`);
+      throw new UsageError(
+        `node(): \`files\` has "${name}", but one path cannot be both a file and a directory.`,
+      );
     }
   }
 }

@@ -225,7 +225,10 @@ function fileCalls(process: RemoteProcess) {
     },
     watchFile: (path: string, callback: CallbackId<[event: string, name: string]>): FileResult =>
       fileResultOf(() => {
-        unwatchers.set(callback, files.watch(path, (event, name) => process.invoke(callback, event, name)));
+        unwatchers.set(
+          callback,
+          files.watch(path, (event, name) => process.invoke(callback, event, name)),
+        );
       }),
     unwatchFile(callback: number): void {
       unwatchers.get(callback)?.();

@@ -271,7 +271,9 @@ export class VirtualDisk implements Disk {
    * `fsyncSync`, during which no virtual time passes.
    */
   completeSyncsOf(target: Node): SyncCompletion[] {
-    return this.syncs.filter((sync) => sync.target === target).flatMap(({ id }) => this.completeSync(id) ?? []);
+    return this.syncs
+      .filter((sync) => sync.target === target)
+      .flatMap(({ id }) => this.completeSync(id) ?? []);
   }
 
   /** Draws how much longer a read takes because of the `readDelayNs` fault. */

@@ -203,7 +203,12 @@ export class FileSystem {
     if (options.directory === true && type !== 'directory') throw new FileError('ENOTDIR', 'open', path);
     if (type === 'symlink') throw new FileError('ELOOP', 'open', path);
     if (type === 'directory' && (write || create || truncate)) throw new FileError('EISDIR', 'open', path);
-    requirePermission(node, (read ? Permission.read : 0) | (write || truncate ? Permission.write : 0), 'open', path);
+    requirePermission(
+      node,
+      (read ? Permission.read : 0) | (write || truncate ? Permission.write : 0),
+      'open',
+      path,
+    );
     this.openFiles[descriptor] = { node, options, offset: 0 };
     if (truncate && node.kind === 'file' && type === 'file') this.resize(node, 0);
     return descriptor;
@@ -309,7 +314,8 @@ export class FileSystem {
     let failure = 'EIO' as DiskErrorCode | null;
     const node = this.startSync(descriptor, (error) => (failure = error));
     owner.boundary('sync', pathOf(node));
-    for (const each of this.disk.completeSyncsOf(node)) owner.machine.onSyncComplete(each, owner.machine.cause);
+    for (const each of this.disk.completeSyncsOf(node))
+      owner.machine.onSyncComplete(each, owner.machine.cause);
     if (failure !== null) throw new FileError(failure, 'fsync');
     owner.boundary('synced', pathOf(node));
   }
@@ -378,7 +384,8 @@ export class FileSystem {
   rmdir(path: string): void {
     const location = this.tree.resolve(path, 'rmdir', false);
     const { node, name } = location;
-    if (isDots(name)) throw new FileError(name === '' ? 'EBUSY' : name === '.' ? 'EINVAL' : 'ENOTEMPTY', 'rmdir', path);
+    if (isDots(name))
+      throw new FileError(name === '' ? 'EBUSY' : name === '.' ? 'EINVAL' : 'ENOTEMPTY', 'rmdir', path);
     if (node === undefined) throw new FileError('ENOENT', 'rmdir', path);
     requirePermission(location.directory, Permission.write, 'rmdir', path);
     if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'rmdir', path);
@@ -409,7 +416,8 @@ export class FileSystem {
     if (contains(node, target.directory)) throw fail('EINVAL');
     if (contains(replaced, source.directory)) throw fail('ENOTEMPTY');
     if (node === replaced) return;
-    for (const { directory } of [source, target]) requirePermission(directory, Permission.write, 'rename', from);
+    for (const { directory } of [source, target])
+      requirePermission(directory, Permission.write, 'rename', from);
     if (replaced !== undefined && replaced.kind !== node.kind)
       throw fail(node.kind === 'directory' ? 'ENOTDIR' : 'EISDIR');
     // Moving a directory rewrites its `..` entry.
@@ -417,7 +425,11 @@ export class FileSystem {
       requirePermission(node, Permission.write, 'rename', from);
     if (replaced?.kind === 'directory' && !this.isEmpty(replaced)) throw fail('ENOTEMPTY');
     this.disk.rename(diskPathIn(source.directory, source.name), diskPathIn(target.directory, target.name));
-    Object.assign(inodeOf(node), { parent: target.directory, name: target.name, ctimeNs: this.owner.wallNs() });
+    Object.assign(inodeOf(node), {
+      parent: target.directory,
+      name: target.name,
+      ctimeNs: this.owner.wallNs(),
+    });
     this.entryChanged(source);
     this.entryChanged(target);
     if (replaced !== undefined) this.unlinked(replaced);
@@ -443,7 +455,11 @@ export class FileSystem {
     const { type, mode, target, atimeNs, mtimeNs, ctimeNs, birthtimeNs } = inodeOf(node);
     const common = { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino: this.tree.numberOf(node) };
     if (node.kind === 'file')
-      return { ...common, links: node.links, size: type === 'symlink' ? fromText(target).length : sizeOf(node) };
+      return {
+        ...common,
+        links: node.links,
+        size: type === 'symlink' ? fromText(target).length : sizeOf(node),
+      };
     // Btrfs also reports one link for every directory. Counting subdirectories would list the lower layer.
     return { ...common, links: 1, size: blockBytes };
   }
@@ -488,7 +504,9 @@ export class FileSystem {
   }
 
   private nodeOf(file: string | number, syscall: string, follow: boolean): Node {
-    return typeof file === 'string' ? this.tree.existing(file, syscall, follow) : this.openFile(file, syscall).node;
+    return typeof file === 'string'
+      ? this.tree.existing(file, syscall, follow)
+      : this.openFile(file, syscall).node;
   }
 
   // --- Watching for changes

@@ -246,7 +246,8 @@ export class Tree {
   private graftDirectories(names: readonly string[]): VirtualDirectory {
     let directory = this.root;
     for (const name of names) {
-      const node = directory.live.get(name) ?? graftDirectory(directory, name, `/${diskPathIn(directory, name)}`);
+      const node =
+        directory.live.get(name) ?? graftDirectory(directory, name, `/${diskPathIn(directory, name)}`);
       if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'mkdir', `/${names.join('/')}`);
       Object.assign(inodeOf(node), { parent: directory, name });
       directory = node;
@@ -267,7 +268,7 @@ export class Tree {
     let directory = root;
     let name = '';
     let node: Node | undefined = root;
-    for (let links = 0; rest.length > 0; ) {
+    for (let links = 0; rest.length > 0;) {
       if (node?.kind !== 'directory')
         throw new FileError(node === undefined ? 'ENOENT' : 'ENOTDIR', syscall, path);
       directory = node;
@@ -311,7 +312,8 @@ export class Tree {
     if (lowerDirectory !== null && this.lower !== null) {
       const path = `${lowerDirectory.path}/${name}`;
       const grafted = node === undefined ? null : inodeOf(node).lowerFile;
-      if (node === undefined && !lowerDirectory.merged.has(name)) node = this.graftLower(directory, name, path);
+      if (node === undefined && !lowerDirectory.merged.has(name))
+        node = this.graftLower(directory, name, path);
       else if (node !== undefined && grafted?.path === path && grafted.layer !== this.lower) {
         // Another process grafted the file. This one may run another version of the project.
         const entry = this.lower.find(path);

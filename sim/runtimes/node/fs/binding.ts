@@ -28,7 +28,9 @@ const { validateInt32 } = requireInternal('internal/validators') as {
 };
 
 const descriptorCalls = new Set(
-  'close read readBuffers writeBuffer writeBuffers writeString ftruncate fsync fdatasync fstat fchmod fchown futimes'.split(' '),
+  'close read readBuffers writeBuffer writeBuffers writeString ftruncate fsync fdatasync fstat fchmod fchown futimes'.split(
+    ' ',
+  ),
 );
 
 /** Checks the arguments that Node leaves to its native code. */
@@ -89,7 +91,9 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
   const fs: Record<string, unknown> = {};
   for (const name of Object.getOwnPropertyNames(Requests.prototype).slice(1))
     fs[name] = native(pool, name, (...args) => dispatch(requests, [name, args]));
-  const openFileHandle = (...args: Parameters<Requests['open']>): NativeFileHandle & Record<string, unknown> => {
+  const openFileHandle = (
+    ...args: Parameters<Requests['open']>
+  ): NativeFileHandle & Record<string, unknown> => {
     const fd = requests.open(...args);
     return {
       fd,
@@ -105,7 +109,9 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
     return {
       read: native(pool, 'readdir', (encoding: BufferEncoding, count: number) => {
         const next = (entries ??= calls.as('readdir').readdir(descriptor)).splice(0, count);
-        return next.length === 0 ? null : next.flatMap(({ name, type }) => [encodeName(name, encoding), direntTypes[type]]);
+        return next.length === 0
+          ? null
+          : next.flatMap(({ name, type }) => [encodeName(name, encoding), direntTypes[type]]);
       }),
       close: native(pool, 'closedir', () => requests.close(descriptor)),
     };
@@ -147,11 +153,18 @@ function copyHelpers(calls: FileCalls, requests: Requests, pool: ThreadPool): ob
       if (status === undefined) throw fileError('ENOENT', dereference ? 'stat' : 'lstat', from);
       const isDirectory = status.type === 'directory';
       const resolve = (path: string): string => posix.resolve(calls.absolute(path));
-      if (existing?.ino === status.ino) throw codedError('ERR_FS_CP_EINVAL', `src and dest cannot be the same ${to}`);
+      if (existing?.ino === status.ino)
+        throw codedError('ERR_FS_CP_EINVAL', `src and dest cannot be the same ${to}`);
       if (existing !== undefined && isDirectory && existing.type !== 'directory')
-        throw codedError('ERR_FS_CP_DIR_TO_NON_DIR', `Cannot overwrite non-directory ${to} with directory ${from}`);
+        throw codedError(
+          'ERR_FS_CP_DIR_TO_NON_DIR',
+          `Cannot overwrite non-directory ${to} with directory ${from}`,
+        );
       if (existing?.type === 'directory' && !isDirectory)
-        throw codedError('ERR_FS_CP_NON_DIR_TO_DIR', `Cannot overwrite directory ${to} with non-directory ${from}`);
+        throw codedError(
+          'ERR_FS_CP_NON_DIR_TO_DIR',
+          `Cannot overwrite directory ${to} with non-directory ${from}`,
+        );
       if (isDirectory && resolve(to).startsWith(`${resolve(from)}/`))
         throw codedError('ERR_FS_CP_EINVAL', `Cannot copy ${from} to a subdirectory of self ${to}`);
       if (isDirectory && !recursive)

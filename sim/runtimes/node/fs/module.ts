@@ -44,7 +44,12 @@ class FsModules {
     this.loaded.set(id, own);
     if (!ownModules.test(id)) return own.exports;
     const { bindings, process } = this;
-    instantiateBuiltin(id, { modules: (name) => this.require(name), bindings, process: process.api, module: own });
+    instantiateBuiltin(id, {
+      modules: (name) => this.require(name),
+      bindings,
+      process: process.api,
+      module: own,
+    });
     adjust(id, own.exports);
     return own.exports;
   }
@@ -56,19 +61,25 @@ class FsModules {
     if (id !== 'internal/util') return undefined;
     const defineLazyProperties = (target: object, from: string, names: readonly string[]): void => {
       for (const name of names) {
-        const set = (value: unknown): void => void Object.defineProperty(target, name, { value, writable: true });
+        const set = (value: unknown): void =>
+          void Object.defineProperty(target, name, { value, writable: true });
         const get = (): unknown => Reflect.get(this.require(from) ?? (requireInternal(from) as object), name);
         Object.defineProperty(target, name, { get, set, enumerable: true, configurable: true });
       }
     };
-    const overrides = Object.getOwnPropertyDescriptors({ isWindows: false, isMacOS: false, defineLazyProperties });
+    const overrides = Object.getOwnPropertyDescriptors({
+      isWindows: false,
+      isMacOS: false,
+      defineLazyProperties,
+    });
     return Object.create(requireInternal(id) as object, overrides);
   }
 
   /** Unlike Node's, this Blob holds a copy, so it stays readable after the file has changed. */
   private readBlob(path: string, options: { readonly type: string }): Blob {
     const bytes = orUndefined(() => (this.require('fs') as typeof NodeFs).readFileSync(path));
-    if (bytes === undefined) throw codedError('ERR_INVALID_ARG_VALUE', 'Unable to open file as blob', TypeError);
+    if (bytes === undefined)
+      throw codedError('ERR_INVALID_ARG_VALUE', 'Unable to open file as blob', TypeError);
     return new Blob([bytes], options);
   }
 }
@@ -79,7 +90,10 @@ function adjust(id: string, exports: Exports): void {
   // For a negative time, Node reads the real clock.
   if (id === 'internal/fs/utils')
     exports['toUnixTimestamp'] = (time: unknown, name: unknown) =>
-      toUnixTimestamp?.(typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time, name);
+      toUnixTimestamp?.(
+        typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time,
+        name,
+      );
   // With a filter, Node 22 and later copy a directory in JavaScript, as Node 20 always does.
   if (id === 'internal/fs/cp/cp-sync')
     exports['cpSyncFn'] = (from: unknown, to: unknown, options: Exports) =>
@@ -87,7 +101,11 @@ function adjust(id: string, exports: Exports): void {
 }
 
 /** The stream of `FileHandle.readableWebStream` on Node 20, where it reads the native handle directly. */
-function webStreamOf(handle: NativeFileHandle, _: unknown, { ondone }: { ondone: () => void }): ReadableStream {
+function webStreamOf(
+  handle: NativeFileHandle,
+  _: unknown,
+  { ondone }: { ondone: () => void },
+): ReadableStream {
   let isDone = false;
   const finish = (): void => {
     if (!isDone) ondone();

@@ -41,12 +41,19 @@ const typeBits: Readonly<Record<FileType, number>> = {
 };
 
 /** libuv's `uv_dirent_type_t`. */
-export const direntTypes: Readonly<Record<FileType, number>> = { file: 1, directory: 2, symlink: 3, device: 6 };
+export const direntTypes: Readonly<Record<FileType, number>> = {
+  file: 1,
+  directory: 2,
+  symlink: 3,
+  device: 6,
+};
 
 /** The paths that open a standard stream again. */
 const standardStreams = new Map(
   ['stdin', 'stdout', 'stderr'].flatMap((name, descriptor) =>
-    [`/dev/${name}`, `/dev/fd/${descriptor}`, `/proc/self/fd/${descriptor}`].map((path) => [path, descriptor] as const),
+    [`/dev/${name}`, `/dev/fd/${descriptor}`, `/proc/self/fd/${descriptor}`].map(
+      (path) => [path, descriptor] as const,
+    ),
   ),
 );
 
@@ -168,7 +175,13 @@ export class Requests {
     this.#calls.as('close').close(descriptor);
   }
 
-  read(descriptor: number, view: ArrayBufferView, start: number, length: number, at: Position): Steps<number> {
+  read(
+    descriptor: number,
+    view: ArrayBufferView,
+    start: number,
+    length: number,
+    at: Position,
+  ): Steps<number> {
     return this.readBuffers(descriptor, [bytesOf(view, start, length)], at);
   }
 
@@ -195,7 +208,13 @@ export class Requests {
     }
   }
 
-  writeBuffer(descriptor: number, view: ArrayBufferView, start: number, length: number, at: Position): Steps<number> {
+  writeBuffer(
+    descriptor: number,
+    view: ArrayBufferView,
+    start: number,
+    length: number,
+    at: Position,
+  ): Steps<number> {
     return this.#write(descriptor, bytesOf(view, start, length), offsetOf(at));
   }
 
@@ -211,7 +230,7 @@ export class Requests {
   *writeFileUtf8(file: NativePath | number, text: string, flags: number, mode: number): Steps {
     const descriptor = typeof file === 'number' ? file : this.open(file, flags, mode);
     try {
-      for (let rest = Buffer.from(text); rest.length > 0; )
+      for (let rest = Buffer.from(text); rest.length > 0;)
         rest = rest.subarray(yield* this.#write(descriptor, rest, -1));
     } finally {
       if (descriptor !== file) this.close(descriptor);
@@ -273,7 +292,12 @@ export class Requests {
     let target = -1;
     try {
       const status = files.stat(source);
-      target = this.#open(to, O_WRONLY | O_CREAT | (has(constants.COPYFILE_EXCL) ? O_EXCL : 0), status.mode, files);
+      target = this.#open(
+        to,
+        O_WRONLY | O_CREAT | (has(constants.COPYFILE_EXCL) ? O_EXCL : 0),
+        status.mode,
+        files,
+      );
       if (files.stat(target).ino === status.ino) return;
       files.ftruncate(target, 0);
       files.setAttributes(target, { mode: status.mode });
@@ -298,7 +322,7 @@ export class Requests {
     const calls = this.#calls;
     const files = calls.as('mkdir', path);
     let first: string | undefined;
-    for (const missing = [textOf(path)]; missing.length > 0; ) {
+    for (const missing = [textOf(path)]; missing.length > 0;) {
       const next = missing.pop() as string;
       try {
         files.mkdir(calls.absolute(next), this.#masked(mode) & 0o1777);
