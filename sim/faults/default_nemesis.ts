@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkInput, UsageError } from '../base/input.ts';
+import type { DiskFaultSettings } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
 import { atDurability, atEffects, atFiles, atMessages } from './aim.ts';
@@ -25,6 +26,7 @@ const faultFamilies = [
   'dns',
   'slowDisk',
   'fullDisk',
+  'openFiles',
   'clock',
   'service',
 ] as const;
@@ -40,7 +42,9 @@ const faultFamilies = [
  * - `connection`: a reset or a blackhole of one TCP connection.
  * - `segmentation`: TCP reads that are split at any byte, or that join several writes.
  * - `dns`: lookups that are slow, fail or return a stale address.
- * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
+ * - `slowDisk`: slow fsync and slow reads.
+ * - `fullDisk`: ENOSPC and short writes.
+ * - `openFiles`: a limit of 64 open files for each process (EMFILE).
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
  * - `service`: the services' own fault types that define a `draw` function.
  *
@@ -204,6 +208,16 @@ function groupAmong(nemesis: Nemesis, machine: number, targets: readonly number[
   return targets.filter((each) => nemesis.lane(each).group === nemesis.lane(machine).group);
 }
 
+/**
+ * Adds disk fault settings that affect only a program's system calls, unless no program has opened a file on
+ * that machine. Returns a function that clears the disk's settings.
+ */
+function changeFileCalls(nemesis: Nemesis, machine: number, settings: DiskFaultSettings): () => unknown {
+  const { hasOpenedFiles, faults } = nemesis.disk(machine);
+  const isSet = hasOpenedFiles && nemesis.diskFaults(machine, { ...faults, ...settings });
+  return () => isSet && nemesis.diskFaults(machine, {});
+}
+
 function serviceDisruption(own: RandomFault): Disruption {
   return {
     family: 'service',
@@ -350,7 +364,11 @@ const disruptions: readonly Disruption[] = [
     family: 'slowDisk',
     start(nemesis, victim) {
       nemesis.slowDisk(victim, { syncMinMs: 50, syncMeanMs: 200 });
-      return () => nemesis.slowDisk(victim, usualDisk);
+      const restoreReads = changeFileCalls(nemesis, victim, { readDelayNs: 100 * nsPerMs });
+      return () => {
+        nemesis.slowDisk(victim, usualDisk);
+        restoreReads();
+      };
     },
   },
   {
@@ -358,9 +376,17 @@ const disruptions: readonly Disruption[] = [
     aim: atFiles,
     appliesTo: (nemesis, machine, { faults }) => faults !== undefined || isApplication(nemesis, machine),
     start(nemesis, victim) {
-      const isFull = nemesis.disk(victim).usedSpaceBytes > 0 && nemesis.fillDisk(victim);
+      const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(victim);
+      // With a few blocks to spare, the disk fills up in the middle of a large write.
+      const spareBytes = hasOpenedFiles ? nemesis.random.pick([0, 0, 4096, 16_384]) : 0;
+      const isFull = usedSpaceBytes > 0 && nemesis.fillDisk(victim, spareBytes);
       return () => isFull && nemesis.diskFaults(victim, {});
     },
+  },
+  {
+    family: 'openFiles',
+    appliesTo: isApplication,
+    start: (nemesis, victim) => changeFileCalls(nemesis, victim, { openFilesMax: 64 }),
   },
   {
     family: 'clock',
