@@ -16,7 +16,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { defaultNemesis } from '../faults/default_nemesis.ts';
+import { defaultNemesis, firstBootNemesis } from '../faults/default_nemesis.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -24,6 +24,7 @@ import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Property } from '../trace/violation.ts';
+import { writtenBytesAt } from '../world/disk/inodes.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
@@ -47,7 +48,7 @@ import {
   withEvidence,
 } from './properties.ts';
 import { Reads } from './reads.ts';
-import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
+import { awaitNetwork, livenessDeadlineMs } from './recovery.ts';
 import { reloaderOf } from './reload.ts';
 import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
@@ -212,6 +213,9 @@ export class Run {
       if (wait !== null) world.after(wakeDelayNs(wait), resumeBoot);
     };
     resumeBoot();
+    const { nemesis = {} } = scenario;
+    if (request.faultSchedule === undefined && typeof nemesis === 'object' && !this.isSettingUp)
+      world.startNemesis(firstBootNemesis(injector.createNemesis(primary.name, 'first boot'), nemesis));
   }
 
   get trace(): Trace {
@@ -225,6 +229,13 @@ export class Run {
   /** The time of the next event. */
   get nextNs(): number {
     return this.world.scheduler.nextNs;
+  }
+
+  /** Whether a setup has yet to finish. Faults must not disturb it. */
+  get isSettingUp(): boolean {
+    const hasSetup =
+      this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
+    return hasSetup && this.awaited !== null;
   }
 
   /** The faults that were applied so far. */
@@ -397,7 +408,7 @@ export class Run {
     // A process that is still handling SIGTERM can only be restarted once it has exited.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating));
     machines.forEach(restart);
-    awaitRetransmissions(this.world);
+    awaitNetwork(this.world);
   }
 
   private waitFor(condition: () => boolean): void {
@@ -621,6 +632,6 @@ function readFile({ dns, endpoints, lanes }: World, name: string, path: string):
         .map((lane) => lane.name)
         .join(', ')}.`,
     );
-  const bytes = machine.disk.peek(path.replace(/^\//, ''));
+  const bytes = writtenBytesAt(machine.disk, path);
   return bytes === null ? null : toText(fromBytes(bytes));
 }

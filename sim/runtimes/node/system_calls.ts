@@ -1,23 +1,17 @@
 /**
  * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
  */
-import type { DiskErrorCode, LogLevel } from '../../../core/ports.ts';
+import type { LogLevel } from '../../../core/ports.ts';
 import { fullySimulated, type ProcessHost } from '../../run/process.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLocation } from '../../trace/violation.ts';
-import { FileError } from '../../world/disk/filesystem.ts';
-import type {
-  ListenOptions,
-  TcpAddress,
-  TcpErrorCode,
-  TcpHandler,
-  TcpListener,
-  TcpSocket,
-} from '../../world/tcp.ts';
+import { FileError } from '../../world/disk/inodes.ts';
+import type { TcpAddress } from '../../world/tcp.ts';
 import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
+import { networkCalls } from './net/system_calls.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {
@@ -51,17 +45,6 @@ export interface Supervisor {
   outlivedGrace(handles: readonly ({ readonly what: string } & Located)[]): void;
 }
 
-/** An event on a socket, as it is sent to the process in the worker thread. */
-export type SocketEvent =
-  | readonly ['connected', peerProtocols: readonly string[] | null]
-  | readonly ['data', Uint8Array | null]
-  | readonly ['error', TcpErrorCode];
-
-/** The description of a socket that is sent to the worker thread, which refers to the socket by `id`. */
-export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerProtocols'> {
-  readonly id: number;
-}
-
 /** Everything that a process in the worker can call. */
 export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 
@@ -72,10 +55,10 @@ export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
 export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log']) {
   const { host } = process;
   const mounts = new Mounts();
-  host.files.lower = mounts;
+  host.files.mount(mounts);
   return {
     ...timerCalls(process),
-    ...socketCalls(process),
+    ...networkCalls(process),
     ...fileCalls(process),
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
@@ -143,92 +126,39 @@ function timerCalls(process: RemoteProcess) {
   };
 }
 
-function socketCalls(process: RemoteProcess) {
-  const { tcp, world } = process.host;
-  const sockets = new Map<number, TcpSocket>();
-  const subscribers = new Map<number, CallbackId<SocketEvent>>();
-  const listeners = new Map<TcpAddress['port'], TcpListener>();
-  let lastId = 0;
-  const register = (id: number, socket: TcpSocket): SocketInfo => {
-    sockets.set(id, socket);
-    return { id, local: socket.local, remote: socket.remote, peerProtocols: socket.peerProtocols };
-  };
-  const emit = (id: number, ...event: SocketEvent): void => {
-    const subscriber = subscribers.get(id);
-    if (subscriber !== undefined) process.invoke(subscriber, ...event);
-  };
-  const handlerOf = (id: number): TcpHandler => ({
-    onConnected: () => emit(id, 'connected', sockets.get(id)?.peerProtocols ?? null),
-    onData: (bytes) => emit(id, 'data', bytes),
-    onError: (code) => emit(id, 'error', code),
-  });
-  return {
-    resolve: (name: string): readonly number[] => world.dns.resolve(name),
-    namesOf: (address: string): string[] =>
-      world.dns.resolve(address).map((machine) => world.nameOf(machine)),
-    /** Starts listening. Returns the port, or null if it is in use. */
-    listen(
-      port: TcpAddress['port'],
-      onAccept: CallbackId<[SocketInfo]>,
-      options: ListenOptions,
-    ): TcpAddress['port'] | null {
-      const accept = (socket: TcpSocket): TcpHandler => {
-        const id = ++lastId;
-        process.invoke(onAccept, register(id, socket));
-        return handlerOf(id);
-      };
-      const listener = tcp.listen(port, accept, options);
-      if (listener !== null) listeners.set(listener.port, listener);
-      return listener?.port ?? null;
-    },
-    stopListening: (port: TcpAddress['port']): void => listeners.get(port)?.close(),
-    connect(remote: TcpAddress, protocols: readonly string[] | null): SocketInfo {
-      const id = ++lastId;
-      return register(id, tcp.connect(remote, handlerOf(id), protocols));
-    },
-    subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
-    write: (id: number, bytes: Uint8Array): void => sockets.get(id)?.write(bytes),
-    windowBytes: (id: number): number => sockets.get(id)?.windowBytes ?? 0,
-    whenWritable: (id: number, callback: CallbackId): void =>
-      sockets.get(id)?.whenWritable(() => process.invoke(callback)),
-    consume: (id: number, count: number): void => sockets.get(id)?.consume(count),
-    shutDown: (id: number): void => sockets.get(id)?.shutDown(),
-    close(id: number, how: 'close' | 'reset'): void {
-      sockets.get(id)?.close(how);
-      sockets.delete(id);
-      subscribers.delete(id);
-    },
-  };
+/** The outcome of a call on the filesystem. */
+export type FileResult = { readonly value: unknown } | Pick<FileError, 'code'>;
+
+function fileResultOf(call: () => unknown): FileResult {
+  try {
+    return { value: call() };
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    return { code: error.code };
+  }
 }
 
-/** The outcome of a call on the filesystem. */
-export type FileResult = { readonly value: unknown } | Pick<FileError, 'code' | 'syscall' | 'path'>;
-
-/** The delay until `fs.watch` reports a change. */
-const notificationNs = 50_000;
-
 function fileCalls(process: RemoteProcess) {
-  const { host } = process;
+  const { files } = process.host;
   const unwatchers = new Map<number, () => void>();
   return {
-    /** Calls a synchronous method of `FileSystem`. */
-    file(call: NamedCall): FileResult {
-      try {
-        return { value: dispatch(host.files, call) };
-      } catch (error) {
-        if (!(error instanceof FileError)) throw error;
-        return { code: error.code, syscall: error.syscall, path: error.path };
-      }
+    /** Calls a method of `FileSystem` that takes and returns only data. */
+    file: (call: NamedCall): FileResult => fileResultOf(() => dispatch(files, call)),
+    fsync(descriptor: number, callback: CallbackId<[FileError['code'] | null]>): void {
+      const result = fileResultOf(() => files.fsync(descriptor, (error) => process.invoke(callback, error)));
+      if ('code' in result) process.post(callback, result.code);
     },
-    sync: (path: string, callback: CallbackId<[DiskErrorCode | null]>): void =>
-      host.files.sync(path, (error) => process.invoke(callback, error)),
-    watchFiles(callback: CallbackId<[event: string, path: string]>): void {
-      const watcher = (event: string, path: string): void =>
-        host.post(() => process.invoke(callback, event, path), notificationNs);
-      host.files.watchers.add(watcher);
-      unwatchers.set(callback, () => host.files.watchers.delete(watcher));
+    watchFile: (path: string, callback: CallbackId<[event: string, name: string]>): FileResult =>
+      fileResultOf(() => {
+        unwatchers.set(
+          callback,
+          files.watch(path, (event, name) => process.invoke(callback, event, name)),
+        );
+      }),
+    unwatchFile(callback: number): void {
+      unwatchers.get(callback)?.();
+      unwatchers.delete(callback);
     },
-    unwatchFiles: (callback: number): void => unwatchers.get(callback)?.(),
   };
 }
 
