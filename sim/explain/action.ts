@@ -1,0 +1,111 @@
+/**
+ * An action is something that a reader would call one step of a run: a call with its response, a log line, a
+ * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
+ */
+import { printable } from '../../core/base/bytes.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import type { Moment, Recorder } from '../run/recorder.ts';
+import type { Run } from '../run/run.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { LocalStep, Payload } from '../trace/explanation.ts';
+import type { Trace } from '../trace/trace.ts';
+import type { SourceLine } from '../trace/violation.ts';
+
+/** A finished replay, with what it captured. */
+export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
+  readonly recorder: Recorder;
+}
+
+/** A request, a response or a datagram on its way. It starts at its `Moment`. */
+export interface Leg extends Moment {
+  readonly label: string;
+  readonly payload?: Payload;
+  /** When the receiving process got it. Absent if it never did. */
+  readonly arrival?: Moment | undefined;
+  /** The trace events with which the receiving process was given it, or parts of it. */
+  readonly deliveries: readonly number[];
+  /** What dropped it or held it up, as a noun phrase: `a partition`. */
+  readonly obstacle?: StructuredMessage | undefined;
+}
+
+interface ActionBase extends Moment {
+  readonly lane: number;
+  /** Its trace events, the main one first. */
+  readonly events: readonly number[];
+  readonly source?: SourceLine | undefined;
+}
+
+/** A call or a one-way message. */
+export interface MessageAction extends ActionBase {
+  readonly kind: 'message';
+  readonly to: number;
+  readonly request: Leg;
+  readonly response?: Leg | undefined;
+  /** How the call ended for the caller, if it ended without a response. */
+  readonly failure?: (Moment & { readonly text: string }) | undefined;
+  /** The id of the client operation that it is. */
+  readonly operation?: number;
+}
+
+/** An action on one machine or client. */
+export interface LocalAction extends ActionBase, Pick<LocalStep, 'kind' | 'text' | 'fields'> {
+  readonly label: StructuredMessage;
+  /** The path that a `file` action changes, without a leading slash. */
+  readonly path?: string;
+  /** The id of the client operation that it is. */
+  readonly operation?: number;
+  /** Whether a fault has undone or damaged it, as a crash does to an unsynced write. */
+  readonly isHit?: boolean;
+}
+
+export type Action = MessageAction | LocalAction;
+
+/** Returns when a trace event happened. */
+export function momentOf(trace: Trace, event: number): Moment {
+  return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
+}
+
+/** The text that describes an action, without its outcome. */
+export function textOf(action: Action): string {
+  return action.kind === 'message' ? action.request.label : (action.text ?? action.label.message);
+}
+
+/** Equal for actions in which the same machine does the same thing. */
+export function identityOf(action: Action): string {
+  const body = action.kind === 'message' ? (action.request.payload?.body ?? '') : '';
+  return `${action.lane} ${textOf(action)} ${body}`;
+}
+
+/** The outcome of an action as its machine sees it. Empty for an action that has none. */
+export function outcomeOf(action: Action): string {
+  if (action.kind !== 'message') return '';
+  return action.failure?.text ?? (action.response?.arrival === undefined ? '' : action.response.label);
+}
+
+/** Equal for actions that differ only in numbers and ids, such as the repetitions of a loop. */
+export function shapeOf(action: Action): string {
+  return `${action.lane} ${`${textOf(action)} ${outcomeOf(action)}`.replaceAll(/[\da-f-]*\d[\da-f-]*/g, '#')}`;
+}
+
+/** Whether something went wrong with the action: a message was dropped or held up, or a write was lost. */
+export function isHit(action: Action): boolean {
+  if (action.kind !== 'message') return action.isHit === true;
+  const legs = action.response === undefined ? [action.request] : [action.request, action.response];
+  return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || !leg.arrival);
+}
+
+/** The lanes that take part in an action. */
+export function lanesOf(action: Action): number[] {
+  return action.kind === 'message' ? [action.lane, action.to] : [action.lane];
+}
+
+/**
+ * Shortens text to one line of at most `length` characters. It cuts between words, so that it never leaves
+ * the start of a credential that redaction would then fail to recognize.
+ */
+export function abridge(text: string, length: number): string {
+  const line = printable(text.slice(0, 4 * length).replaceAll(/\s+/g, ' ')).trim();
+  if (line.length <= length) return line;
+  const words = line.slice(0, length).replace(/[^\s,{(?&]*$/, '');
+  return `${(words === '' ? line.slice(0, length - 1) : words).trimEnd()}\u2026`;
+}

@@ -1,0 +1,240 @@
+/**
+ * All actions of a run, linked by causality. An action's parent is found by following the trace's `cause` links
+ * back to the nearest event that belongs to another action:
+ *
+ *     get charged --(response delivered)--> sleep(500) --(timer)--> log "charged" --(same turn)--> put charged
+ *
+ * Here the log line and the put are both children of the get. A timer has no event of its own: its callback
+ * inherits the cause of the code that armed it.
+ */
+import { groupBy } from '../base/group_by.ts';
+import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import { dataText } from '../checkers/linearizability/model.ts';
+import { parseLogLine } from '../run/log_formats.ts';
+import type { LogLine } from '../run/logs.ts';
+import { argument, diskErrorNames, Kind, roleNames } from '../trace/kinds.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+import { abridge, type Action, type Capture, type LocalAction, momentOf } from './action.ts';
+import { messagesOf } from './messages.ts';
+
+const labelMax = 80;
+const textMax = 2048;
+const fieldsMax = 30;
+/** Bounds the search for a parent, which can lead through the internals of a service. */
+const hopsMax = 200;
+
+/** The actions of one run. */
+export class RunActions {
+  readonly capture: Capture;
+  /** In the order in which they start. */
+  readonly all: readonly Action[];
+  /** The lanes of services whose internals are hidden: their logs, their files and the messages among them. */
+  readonly internalLanes: ReadonlySet<number>;
+  /** By `lane:event`: the actions that the lane acts on when it handles that event. */
+  private readonly byInput = new Map<string, { action: Action; order: number }[]>();
+  private readonly parents = new Map<Action, Action | undefined>();
+  private children: Map<Action | undefined, Action[]> | undefined;
+
+  constructor(capture: Capture) {
+    const { services, trace } = capture;
+    const internal = new Set(services.flatMap(({ service, machines }) => (service.collapsed ? machines : [])));
+    const isShown = (action: Action): boolean =>
+      action.kind === 'message'
+        ? !internal.has(action.lane) || !internal.has(action.to)
+        : !internal.has(action.lane) || action.kind === 'service' || action.kind === 'process';
+    this.capture = capture;
+    this.internalLanes = internal;
+    this.all = [
+      ...messagesOf(capture),
+      ...logActions(capture),
+      ...fileActions(capture, internal),
+      ...processActions(capture),
+      ...serviceActions(capture),
+    ]
+      .filter(isShown)
+      .sort((a, b) => a.order - b.order);
+    for (const action of this.all) {
+      const add = (lane: number, event: number, order: number): void => {
+        const key = `${lane}:${event}`;
+        this.byInput.set(key, [...(this.byInput.get(key) ?? []), { action, order }]);
+      };
+      if (action.kind === 'message') {
+        for (const event of action.request.deliveries) add(action.to, event, action.order);
+        for (const event of action.response?.deliveries ?? []) add(action.lane, event, action.order);
+      }
+      for (const event of action.events)
+        if (inputKinds.has(trace.kinds[event] as number)) add(action.lane, event, action.order);
+    }
+  }
+
+  /** The action that led to something with this cause and order, if there is one. */
+  causeOf({ cause, order }: Pick<Action, 'cause' | 'order'>): Action | undefined {
+    const { trace } = this.capture;
+    for (let event = cause, hops = 0; event >= 0 && hops < hopsMax; event = trace.causes[event] as number) {
+      const found = this.byInput.get(`${trace.lanes[event]}:${event}`)?.findLast((each) => each.order < order);
+      if (found !== undefined) return found.action;
+      hops++;
+    }
+    return undefined;
+  }
+
+  parentOf(action: Action): Action | undefined {
+    if (!this.parents.has(action)) this.parents.set(action, this.causeOf(action));
+    return this.parents.get(action);
+  }
+
+  childrenOf(action: Action): readonly Action[] {
+    this.children ??= groupBy(this.all, (each) => this.parentOf(each));
+    return this.children.get(action) ?? [];
+  }
+}
+
+/** The events of an action, besides deliveries, that a process can be given as an input. */
+const inputKinds = new Set([Kind.boot, Kind.syncDone, Kind.invoke, Kind.return]);
+
+function localAction(
+  { trace, recorder }: Capture,
+  kind: LocalAction['kind'],
+  event: number,
+  label: StructuredMessage,
+): LocalAction {
+  const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
+  return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
+}
+
+// --- Logs
+
+/** Fields that JSON loggers add to every line. */
+const routineFields = new Set(['level', 'time', 'timestamp', 'pid', 'hostname', 'msg', 'message', 'name', 'v']);
+
+function logActions(capture: Capture): LocalAction[] {
+  const { world, info } = capture;
+  const lanes = new Map(info.lanes.map(({ name, id }) => [name, id]));
+  // The violation itself shows an uncaught error, with its source.
+  const lines = world.logs.lines.filter(({ text }) => !text.startsWith('Uncaught '));
+  return lines.map((line) => ({
+    ...localAction(capture, 'log', line.event, verbatim('')),
+    // A client's note is an event of lane 0.
+    lane: lanes.get(line.machine) ?? 0,
+    ...describeLog(line),
+  }));
+}
+
+function describeLog({ text, fields: json }: LogLine): Pick<LocalAction, 'label' | 'text' | 'fields'> {
+  const { message, fields } = parseLogLine(text, json, () => []);
+  const entries = Object.entries(fields)
+    .slice(0, fieldsMax)
+    .map(([name, value]) => [name, typeof value === 'string' ? value : dataText(value)] as const);
+  const own = entries.filter(([name]) => !routineFields.has(name));
+  const isJson = text.startsWith('{') && message !== text;
+  const summary = isJson ? [message, ...own.map(([name, value]) => `${name}=${value}`)].join(' ') : message;
+  const label = abridge(summary, labelMax);
+  return {
+    label: verbatim(label),
+    ...(label !== text && { text: text.slice(0, textMax) }),
+    ...(entries.length > 0 && { fields: entries.map(([name, value]) => [name, value.slice(0, textMax)]) }),
+  };
+}
+
+// --- Files
+
+function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalAction[] {
+  const { trace } = capture;
+  const actions: LocalAction[] = [];
+  /** By lane: the indexes in `actions` of the writes that no completed sync covers. */
+  const unsynced = new Map<number, number[]>();
+  for (let event = 0; event < trace.length; event++) {
+    const [kind, lane] = [trace.kinds[event], trace.lanes[event] as number];
+    if (skipped.has(lane) || !fileKinds.has(kind as number)) continue;
+    const pending = unsynced.get(lane) ?? [];
+    const path = trace.text(event, kind === Kind.diskFault || kind === Kind.rename ? 1 : 0);
+    const file = `/${path}`;
+    const add = (label: StructuredMessage, more: Partial<LocalAction> = {}): number =>
+      actions.push({ ...localAction(capture, 'file', event, label), path, ...more }) - 1;
+    if (kind === Kind.write) {
+      const bytes = trace.arg(event, argument('write', 'bytes'));
+      const at = add(msg('explain/write', 'writes {bytes} bytes to {file}', { bytes, file }));
+      unsynced.set(lane, pending);
+      pending.push(at);
+    } else if (kind === Kind.syncDone) {
+      const [start, error] = [trace.causes[event] as number, diskErrorNames[trace.arg(event, 1)] ?? ''];
+      const origin = { cause: trace.causes[start] ?? -1, source: capture.recorder.sources.get(start) };
+      if (error !== 'none')
+        add(msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }), { ...origin, isHit: true });
+      else {
+        add(msg('explain/sync', 'has synced {file}', { file }), origin);
+        unsynced.set(lane, pending.filter((at) => actions[at]?.path !== path || (actions[at]?.order ?? 0) > start));
+      }
+    } else if (kind === Kind.rename) {
+      const from = trace.text(event, 0);
+      add(msg('explain/rename', 'renames {from} to {file}', { from: `/${from}`, file }));
+      for (const at of pending) if (actions[at]?.path === from) actions[at] = { ...actions[at], path };
+    } else if (kind === Kind.truncate)
+      add(msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file, bytes: trace.arg(event, 1) }));
+    else if (kind === Kind.remove) add(msg('explain/remove', 'removes {file}', { file }));
+    else if (kind === Kind.diskFault)
+      add(msg('explain/disk-fault', '{fault} in {file}', { fault: trace.text(event, 0), file }), { isHit: true });
+    else {
+      const outcome = trace.text(event, argument('crash', 'text'));
+      for (const at of outcome === '' ? [] : pending) {
+        const write = actions[at] as LocalAction;
+        const label = msg('explain/unsynced', '{write}, not synced before the power loss', { write: write.label });
+        actions[at] = { ...write, label, isHit: true };
+      }
+      unsynced.delete(lane);
+    }
+  }
+  return actions;
+}
+
+const fileKinds = new Set(
+  (['write', 'syncDone', 'rename', 'truncate', 'remove', 'diskFault', 'crash'] as const).map((name) => Kind[name]),
+);
+
+// --- Processes and services
+
+function processActions(capture: Capture): LocalAction[] {
+  const { trace } = capture;
+  const action = (event: number, label: StructuredMessage) => localAction(capture, 'process', event, label);
+  const started = new Set<number>();
+  const boots = eventsOfKind(trace, 'boot').map((event) =>
+    started.size === started.add(trace.lanes[event] as number).size
+      ? action(event, msg('explain/restarts', 'starts again'))
+      : action(event, msg('explain/starts', 'starts')),
+  );
+  const losses = eventsOfKind(trace, 'crash').flatMap((event) => {
+    const outcome = trace.text(event, argument('crash', 'text'));
+    // Unsynced data that survives explains nothing.
+    if (!outcome.includes('lost')) return [];
+    const label = msg('explain/lost-data', 'loses unsynced data (sectors of {outcome})', {
+      outcome: abridge(outcome, labelMax),
+    });
+    return { ...action(event, label), text: outcome.slice(0, textMax), isHit: true };
+  });
+  // A kill is shown as the fault that it is.
+  const failures = eventsOfKind(trace, 'failed').filter((event) => trace.text(event, 0) !== 'killed');
+  return [
+    ...boots,
+    ...losses,
+    ...eventsOfKind(trace, 'stopped').map((event) => action(event, msg('explain/exits', 'exits with code 0'))),
+    ...failures.map((event) =>
+      action(event, msg('explain/fails', 'ends: {reason}', { reason: abridge(trace.text(event, 0), labelMax) })),
+    ),
+  ];
+}
+
+function serviceActions(capture: Capture): LocalAction[] {
+  const { trace, recorder, world } = capture;
+  const elections = eventsOfKind(trace, 'role').filter((event) => roleNames[trace.arg(event, 0)] === 'leader');
+  return [
+    ...elections.map((event) => {
+      const [machine, term] = [world.nameOf(trace.lanes[event] as number), trace.arg(event, 1)];
+      const label =
+        term === 0
+          ? msg('explain/leads', '{machine} becomes the leader', { machine })
+          : msg('explain/leads-term', '{machine} becomes the leader of term {term}', { machine, term });
+      return localAction(capture, 'service', event, label);
+    }),
+    ...recorder.serviceEvents.map((each) => ({ ...each, kind: 'service' as const, events: [Math.floor(each.order)] })),
+  ];
+}
