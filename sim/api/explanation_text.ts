@@ -1,0 +1,154 @@
+/**
+ * Formats an explanation for the terminal, and as Markdown with a Mermaid sequence diagram. Labels come from the
+ * program under test, so both formats escape them.
+ */
+import { printable } from '../../core/base/bytes.ts';
+import { formatShortTime } from '../faults/schedule.ts';
+import type { Explanation, MessageFate, MessageStep, SourceExcerpt, Step } from '../trace/explanation.ts';
+import { plural } from './format.ts';
+
+const nameOf = ({ columns }: Explanation, column: number): string => columns[column]?.name ?? '';
+const noteOf = ({ note }: MessageFate): string => (note === undefined ? '' : ` [${note.message}]`);
+const firstLine = (text: string): string => text.split('\n', 1)[0] ?? '';
+const placeOf = ({ file, line }: SourceExcerpt): string => `${file}:${line}`;
+
+function describeFault(step: Extract<Step, { kind: 'fault' }>): string {
+  return step.label.message + (step.endNs === undefined ? '' : `, until ${formatShortTime(step.endNs)}`);
+}
+
+/** Returns who acts in a step, and what happens. */
+function describeStep(explanation: Explanation, step: Step): [actor: string, what: string] {
+  if (step.kind === 'fault') return ['FAULT', describeFault(step)];
+  if (step.kind === 'violation') return ['VIOLATION', firstLine(step.label.message)];
+  if (step.kind !== 'message')
+    return [nameOf(explanation, step.column), (step.kind === 'log' ? 'logs ' : '') + step.label.message];
+  const { from, to, label, fate, reply } = step;
+  const answer = reply === undefined ? '' : ` => ${reply.label.message}${noteOf(reply.fate)}`;
+  return [
+    `${nameOf(explanation, from)} ${fate.status === 'lost' ? '-x' : '->'} ${nameOf(explanation, to)}`,
+    label.message + noteOf(fate) + answer,
+  ];
+}
+
+/** States how many faults the run has, and whether it needs them. */
+function describeFaults({ faults, shrunk, steps }: Explanation): string {
+  const hidden = faults.length - steps.filter(({ kind }) => kind === 'fault').length;
+  const rest = hidden > 0 ? `, ${hidden} not shown` : '';
+  if (faults.length === 0) return 'What led to it, without any fault:';
+  if (shrunk === undefined) return `What led to it (${plural(faults.length, 'fault')}${rest}):`;
+  return `What led to it (shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}${rest}):`;
+}
+
+/** The sentences about the passing run and the fault's window. */
+function describeComparison({ passing, faults, window }: Explanation): string[] {
+  const fault = faults[passing?.withoutFault ?? -1];
+  if (fault === undefined) return [];
+  const difference = passing?.firstDifference?.label.message;
+  return [
+    `Without the fault at ${formatShortTime(fault.atNs)} (${fault.label.message}), the same seed passes.`,
+    ...(difference === undefined ? [] : [`First difference: ${difference}.`]),
+    ...(window === undefined ? [] : [window.label.message]),
+  ];
+}
+
+/** Formats the steps, one per line, followed by the comparison. It leaves the headline to the caller. */
+export function formatExplanation(explanation: Explanation): string[] {
+  const rows = explanation.steps.map((step) => {
+    const [actor, what] = describeStep(explanation, step);
+    const place = step.source === undefined ? '' : `  (${placeOf(step.source)})`;
+    return { time: formatShortTime(step.atNs), actor, what: what + place };
+  });
+  const widthOf = (column: 'time' | 'actor'): number => Math.max(...rows.map((row) => row[column].length));
+  const failure = explanation.steps.at(-1);
+  // The excerpt of a check only repeats the test, but that of a process shows the bug.
+  const excerpt = failure?.kind === 'violation' && failure.column !== undefined ? failure.source : undefined;
+  return [
+    describeFaults(explanation),
+    ...rows.map(({ time, actor, what }) => `  ${time.padStart(widthOf('time'))}  ${actor.padEnd(widthOf('actor'))}  ${what}`),
+    ...(excerpt === undefined ? [] : numberedLines(excerpt).map((line) => `    ${line}`)),
+    ...describeComparison(explanation),
+  ].map(printable);
+}
+
+function numberedLines({ lines, firstLine: first, line }: SourceExcerpt): string[] {
+  const width = String(first + lines.length - 1).length;
+  return lines.map((text, at) =>
+    `${first + at === line ? '>' : ' '} ${String(first + at).padStart(width)} | ${text.replaceAll('\t', '  ')}`.trimEnd(),
+  );
+}
+
+// --- Markdown and Mermaid
+
+/**
+ * Puts text into a code span, where Markdown, HTML, links and @mentions have no effect. The fence is longer than
+ * any run of backticks in the text.
+ */
+function code(text: string): string {
+  const fence = '`'.repeat(longestBackticks(text) + 1);
+  return `${fence} ${printable(text)} ${fence}`;
+}
+
+function longestBackticks(text: string): number {
+  return Math.max(0, ...(text.match(/`+/g) ?? []).map(({ length }) => length));
+}
+
+function codeBlock(lines: readonly string[], language: string): string[] {
+  const fence = '`'.repeat(Math.max(3, longestBackticks(lines.join('\n')) + 1));
+  return [fence + language, ...lines.map(printable), fence];
+}
+
+/** Replaces every character that Mermaid or HTML could interpret by its entity code, such as `#59;` for `;`. */
+function mermaidText(text: string): string {
+  const escaped = printable(text).replaceAll(/[^\p{L}\p{N} .,_=/()?!'+*-]/gu, (each) => `#${each.codePointAt(0)};`);
+  return escaped.trim() === '' ? '#32;' : escaped;
+}
+
+function mermaidArrow(from: number, to: number, { label, fate }: Pick<MessageStep, 'label' | 'fate'>, line: string): string {
+  return `c${from}${line}${fate.status === 'lost' ? 'x' : '>>'}c${to}: ${mermaidText(label.message + noteOf(fate))}`;
+}
+
+function mermaidLines(step: Step, columnCount: number): string[] {
+  const note = (columns: readonly number[], text: string): string => {
+    const span = columns.length > 0 ? columns : [0, columnCount - 1];
+    const ends = new Set([Math.min(...span), Math.max(...span)]);
+    return `Note over ${[...ends].map((column) => `c${column}`).join(',')}: ${mermaidText(text)}`;
+  };
+  if (step.kind === 'message') {
+    const { from, to, reply } = step;
+    return [mermaidArrow(from, to, step, '-'), ...(reply === undefined ? [] : [mermaidArrow(to, from, reply, '--')])];
+  }
+  if (step.kind !== 'fault' && step.kind !== 'violation') return [note([step.column], step.label.message)];
+  const marked =
+    step.kind === 'fault'
+      ? note(step.columns, `FAULT ${describeFault(step)}`)
+      : note(step.column === undefined ? [] : [step.column], `VIOLATION ${firstLine(step.label.message)}`);
+  return [`rect rgba(${step.kind === 'fault' ? '255, 170, 0' : '255, 0, 0'}, 0.2)`, marked, 'end'];
+}
+
+/** Formats the steps as a Mermaid sequence diagram, one statement per line. */
+export function formatMermaid({ columns, steps }: Explanation): string[] {
+  const names = columns.length > 0 ? columns.map(({ name }) => name) : ['run'];
+  return [
+    'sequenceDiagram',
+    ...names.map((name, at) => `  participant c${at} as ${mermaidText(name)}`),
+    ...steps.flatMap((step) => mermaidLines(step, names.length).map((line) => `  ${line}`)),
+  ];
+}
+
+/** Formats an explanation as a Markdown document for a pull request or an issue. */
+export function formatMarkdown(explanation: Explanation): string {
+  const { test, seed, violation } = explanation;
+  const place = violation.location && ` at ${code(`${violation.location.file}:${violation.location.line}`)}`;
+  return [
+    `### ${code(test)} fails with seed ${code(seed)}`,
+    '',
+    `It violates ${code(violation.id)}${place ?? ''}:`,
+    '',
+    ...codeBlock(violation.message.trimEnd().split('\n'), 'text'),
+    '',
+    ...codeBlock(formatMermaid(explanation), 'mermaid'),
+    '',
+    ...codeBlock(formatExplanation(explanation), 'text'),
+    '',
+  ].join('\n');
+}

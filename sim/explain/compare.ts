@@ -1,0 +1,134 @@
+/**
+ * Compares a failing run with a passing one that lacks one fault. The two are identical up to that fault.
+ *
+ * Behaviour is compared for each program: the sequence of what it does, with the outcomes that it sees. Times
+ * are ignored, because a fault shifts all that follows it.
+ */
+import { groupBy } from '../base/group_by.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { AlignedRow, Step } from '../trace/explanation.ts';
+import { abridge, type Action, identityOf, isHit, outcomeOf, textOf } from './action.ts';
+import type { RunActions } from './run_actions.ts';
+import type { PlacedStep } from './steps.ts';
+
+/** The first actions of one program that differ. One of the two may be absent. */
+export interface Difference {
+  readonly lane: number;
+  readonly failing: Action | undefined;
+  readonly passing: Action | undefined;
+}
+
+const phraseMax = 48;
+
+/** What programs do. What merely happens to them, such as the loss of data, is part of the fault. */
+function behaviourOf(run: RunActions): Map<number, Action[]> {
+  const own = run.all.filter(
+    (action) => !run.internalLanes.has(action.lane) && action.kind !== 'service' && !(action.kind === 'process' && isHit(action)),
+  );
+  return groupBy(own, ({ lane }) => lane);
+}
+
+function isSameBehaviour(a: Action, b: Action): boolean {
+  if (a.kind === 'file' && b.kind === 'file') return a.path === b.path;
+  return identityOf(a) === identityOf(b) && outcomeOf(a) === outcomeOf(b);
+}
+
+/** Finds the earliest difference in the behaviour of the programs on these lanes, up to `endNs`. */
+export function firstDifference(
+  failing: RunActions,
+  passing: RunActions,
+  lanes: ReadonlySet<number>,
+  endNs: number,
+): Difference | undefined {
+  const [ours, theirs] = [behaviourOf(failing), behaviourOf(passing)];
+  const timeOf = (each: Difference): number => Math.min(each.failing?.atNs ?? Infinity, each.passing?.atNs ?? Infinity);
+  const differences = [...lanes].map((lane): Difference => {
+    const [a = [], b = []] = [ours.get(lane), theirs.get(lane)];
+    let at = 0;
+    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action)) at++;
+    return { lane, failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined, passing: b[at] };
+  });
+  return differences.filter((each) => timeOf(each) <= endNs).sort((a, b) => timeOf(a) - timeOf(b))[0];
+}
+
+/** Describes a difference in one sentence. */
+export function describeDifference({ failing, passing }: Difference, machine: string): StructuredMessage {
+  const phrase = (action: Action): string => abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
+  if (failing === undefined)
+    return msg('explain/only-passing', 'only in the passing run does {machine} get to: {passing}', {
+      machine,
+      passing: phrase(passing as Action),
+    });
+  if (passing === undefined)
+    return msg('explain/only-failing', 'only in the failing run does {machine} get to: {failing}', {
+      machine,
+      failing: phrase(failing),
+    });
+  if (identityOf(failing) !== identityOf(passing))
+    return msg('explain/other-action', '{machine} goes on with "{failing}" instead of "{passing}"', {
+      machine,
+      failing: phrase(failing),
+      passing: phrase(passing),
+    });
+  const outcome = (action: Action) =>
+    outcomeOf(action) === '' ? msg('explain/no-response', 'no response') : `"${abridge(outcomeOf(action), phraseMax)}"`;
+  return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
+    call: phrase(failing),
+    machine,
+    failing: outcome(failing),
+    passing: outcome(passing),
+  });
+}
+
+/**
+ * Returns the passing run's actions to show: the counterpart of each selected action, which is the same
+ * occurrence of the same action, and the one at the first difference.
+ */
+export function counterparts(
+  selected: readonly Action[],
+  failing: RunActions,
+  passing: RunActions,
+  difference: Difference | undefined,
+): Action[] {
+  // A crash changes the label of a write, but not its place in the sequence.
+  const keyOf = (action: Action): string => (action.kind === 'file' ? `${action.lane} ${action.path}` : identityOf(action));
+  const [ours, theirs] = [groupBy(failing.all, keyOf), groupBy(passing.all, keyOf)];
+  const found = selected.flatMap(
+    (action) => theirs.get(keyOf(action))?.[ours.get(keyOf(action))?.indexOf(action) ?? -1] ?? [],
+  );
+  return [...new Set([...found, ...(difference?.passing === undefined ? [] : [difference.passing])])];
+}
+
+function keyOfStep({ step, action }: PlacedStep): string {
+  if (action?.kind === 'file') return `file ${action.lane} ${action.path}`;
+  const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
+  return `${step.kind} ${place} ${step.label.message}`;
+}
+
+function outcomeOfStep(step: Step): string {
+  const { fate, reply } = step.kind === 'message' ? step : { fate: undefined, reply: undefined };
+  return [step.label.message, fate?.status, reply?.label.message, reply?.fate.status].join(' ');
+}
+
+/** Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time. */
+export function align(failing: readonly PlacedStep[], passing: readonly PlacedStep[]): AlignedRow[] {
+  const [a, b] = [failing.map(keyOfStep), passing.map(keyOfStep)];
+  const common = Array.from({ length: a.length + 1 }, () => new Int32Array(b.length + 1));
+  const at = (i: number, j: number): number => common[i]?.[j] ?? 0;
+  for (let i = a.length - 1; i >= 0; i--)
+    for (let j = b.length - 1; j >= 0; j--)
+      (common[i] as Int32Array)[j] = a[i] === b[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
+  const rows: AlignedRow[] = [];
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
+    const [ours, theirs] = [failing[i]?.step, passing[j]?.step];
+    if (ours !== undefined && theirs !== undefined && a[i] === b[j])
+      rows.push({ failing: i++, passing: j++, isSame: outcomeOfStep(ours) === outcomeOfStep(theirs) });
+    else if (
+      theirs === undefined ||
+      (ours !== undefined && (at(i + 1, j) - at(i, j + 1) || theirs.atNs - ours.atNs + 0.5) > 0)
+    )
+      rows.push({ failing: i++, isSame: false });
+    else rows.push({ passing: j++, isSame: false });
+  }
+  return rows;
+}

@@ -1,0 +1,238 @@
+/**
+ * Explains a failing run. It needs only replays, so it costs nothing while runs pass:
+ *
+ *     1 replay     with a recorder: source lines, headers, bodies and the services' events
+ *     up to 3      each without one suspected fault, until one passes
+ *     up to 8      with that fault at other times
+ *
+ * A long run gets fewer of the optional replays. The budget counts trace events and not wall time, so the same
+ * run always gets the same explanation.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { faultsOf } from '../faults/registry.ts';
+import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
+import { openRun, type RunRequest } from '../run/run.ts';
+import type { Recorder } from '../run/recorder.ts';
+import { caseOf, requestOfCase } from '../search/candidates.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
+import type { Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
+import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
+import { DeterminismError } from '../world/guard.ts';
+import { type Action, type Capture, lanesOf, momentOf } from './action.ts';
+import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
+import { type Episode, episodesOf, withEpisodeMoved, withoutEpisode } from './faults.ts';
+import { RunActions } from './run_actions.ts';
+import { select, type Selection } from './select.ts';
+import { Columns, fateOf, type Layout, layOut, type PlacedStep } from './steps.ts';
+import { findWindow } from './window.ts';
+
+/** Options of `explainRun`. */
+export interface ExplainOptions extends Pick<Explanation, 'shrunk'> {
+  /** The name of the test (default: the scenario's). */
+  readonly test?: string;
+  /** Returns the text of a source file, or undefined (default: no excerpts). */
+  readonly readSource?: (file: SourceFile) => string | undefined;
+  /** The most replays besides the first (default: up to 11, fewer for a long run). */
+  readonly replays?: number;
+}
+
+const removalsMax = 3;
+const movesMax = 8;
+/** The total of trace events that the optional replays may produce. */
+const replayEventsMax = 200_000;
+const excerptRadius = 3;
+const excerptLineMax = 200;
+/** The most events with detail. The last ones before the violation are kept. */
+const detailedEventsMax = 5000;
+
+/**
+ * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run, or
+ * the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, or if its
+ * replay differs from it. Credentials are not redacted yet: see `redactRun`.
+ */
+export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
+  const { info } = file;
+  const [violation] = info.verdict.violations;
+  if (violation === undefined) return file;
+  const base = requestOfCase(request, caseOf(info));
+  const capture = replay({ ...base, capture: 'sources' });
+  if (capture?.info.digest !== info.digest) return file;
+  const run = new RunActions(capture);
+  const episodes = episodesOf(file, faultsOf(request.scenario), request.scenario);
+  const { given, expanded } = explainedByServices(capture, violation);
+  const input = { run, violation, episodes, given };
+  const draft = select(input);
+  let replays = options.replays ?? Math.floor(replayEventsMax / (file.trace.length + 1));
+  const rerun = (faultSchedule: readonly ScheduledFault[], more?: Pick<RunRequest, 'capture'>) =>
+    replays-- > 0 ? replay({ ...base, faultSchedule, ...more }) : undefined;
+  const passing = findPassing(draft, run, (episode) =>
+    rerun(withoutEpisode(info.faultSchedule, episode), { capture: 'messages' }),
+  );
+  const selection = passing ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } }) : draft;
+  const theirs = passing ? counterparts(selection.actions, run, passing.run, passing.difference) : [];
+  const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
+  const lanes = [
+    ...[...selection.actions, ...theirs].flatMap(lanesOf),
+    ...selection.episodes.flatMap(({ targets }) => (targets.length > 2 ? [] : targets)),
+    ...(failed === undefined ? [] : [failed]),
+  ];
+  const excerptOf = excerpts(options.readSource);
+  const layout = { ...selection, capture, columns: new Columns(capture, lanes, expanded), excerptOf };
+  const steps = [
+    ...layOut(layout, selection.actions, selection.episodes, episodes),
+    violationStep(layout, violation, failed),
+  ];
+  const window =
+    passing &&
+    findWindow(episodes.indexOf(passing.episode), passing.episode.atNs, info.options.durationMs * nsPerMs, Math.min(replays, movesMax), (atNs) => {
+      const moved = rerun(withEpisodeMoved(info.faultSchedule, passing.episode, episodes, atNs - passing.episode.atNs));
+      const isInjected = moved?.info.faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
+      return isInjected === true ? hasViolation(moved as RunFile, violation) : null;
+    });
+  const explanation: Explanation = {
+    test: options.test ?? info.scenario,
+    seed: info.seed,
+    violation,
+    guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
+    faults: episodes.map(({ kind, label, atNs, endNs, event }) => ({ kind, label, atNs, event, ...(endNs !== undefined && { endNs }) })),
+    ...(options.shrunk && { shrunk: options.shrunk }),
+    columns: layout.columns.list,
+    steps: steps.map(({ step }) => step),
+    ...(passing && { passing: comparison(layout, steps, passing, theirs, selection, episodes) }),
+    ...(window && { window }),
+  };
+  return { ...file, info: { ...info, explanation, detail: detailOf(run, selection.endNs, excerptOf) } };
+}
+
+/** Runs a request. Returns undefined if the scenario rejects it, as it may an edited fault schedule. */
+function replay(request: RunRequest): Capture | undefined {
+  try {
+    const run = openRun(request);
+    return { ...run.close(), services: run.services, world: run.world, recorder: run.world.recorder as Recorder };
+  } catch (error) {
+    if (error instanceof UsageError || error instanceof DeterminismError) return undefined;
+    throw error;
+  }
+}
+
+function hasViolation({ info }: RunFile, violation: Violation): boolean {
+  return info.verdict.violations.some((each) => violationKey(each) === violationKey(violation));
+}
+
+/** Asks each service to explain the violation. A service that owns it is shown machine by machine. */
+function explainedByServices({ services, trace }: Capture, violation: Violation) {
+  const expanded = new Set<string>();
+  const given = services.flatMap(({ name, instance }) => {
+    const steps = instance.explain?.(violation) ?? null;
+    if (steps !== null) expanded.add(name);
+    return (steps ?? []).map(
+      ({ event, label }): Action => ({ kind: 'service', ...momentOf(trace, event), lane: trace.lanes[event] as number, events: [event], label }),
+    );
+  });
+  return { given, expanded };
+}
+
+/** The passing run, with the fault that it lacks. */
+interface Passing {
+  readonly run: RunActions;
+  readonly episode: Episode;
+  readonly difference: Difference | undefined;
+}
+
+function findPassing(
+  { episodes, actions, endNs }: Selection,
+  failing: RunActions,
+  runWithout: (episode: Episode) => Capture | undefined,
+): Passing | undefined {
+  const lanes = new Set(actions.flatMap(lanesOf));
+  for (const episode of episodes.slice(0, removalsMax)) {
+    const capture = runWithout(episode);
+    if (capture?.info.verdict.passed !== true) continue;
+    const run = new RunActions(capture);
+    return { run, episode, difference: firstDifference(failing, run, lanes, endNs) };
+  }
+  return undefined;
+}
+
+function comparison(
+  layout: Layout,
+  failing: readonly PlacedStep[],
+  { run, episode, difference }: Passing,
+  actions: readonly Action[],
+  { episodes: shown }: Selection,
+  episodes: readonly Episode[],
+): PassingRun {
+  const { capture } = run;
+  const sourceLess = layOut({ ...layout, capture, endNs: Infinity }, actions, [], episodes);
+  // The other faults are at the same times in both runs, but not at the same events.
+  const others = failing.filter(({ step }) => step.kind === 'fault' && shown.some((each) => each !== episode && episodes[step.fault] === each));
+  const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs);
+  const rows = align(failing, steps);
+  const row = rows.findIndex(
+    (each) =>
+      !each.isSame &&
+      ((difference?.failing !== undefined && failing[each.failing ?? -1]?.action === difference.failing) ||
+        (difference?.passing !== undefined && steps[each.passing ?? -1]?.action === difference.passing)),
+  );
+  return {
+    withoutFault: episodes.indexOf(episode),
+    steps: steps.map(({ step }): Step => ({ ...step, events: [] })),
+    rows,
+    ...(difference !== undefined &&
+      row >= 0 && { firstDifference: { row, label: describeDifference(difference, capture.world.nameOf(difference.lane)) } }),
+  };
+}
+
+function violationStep({ columns, endNs, excerptOf }: Layout, violation: Violation, lane: number | undefined): PlacedStep {
+  const { messageId, fields, message, evidence, location } = violation;
+  const step: Step = {
+    kind: 'violation',
+    atNs: endNs,
+    label: { messageId, fields, message },
+    events: evidence.toReversed(),
+    ...(lane !== undefined && { column: columns.of(lane) }),
+    ...(location && { source: excerptOf(location) }),
+  };
+  return { step, order: Infinity };
+}
+
+/** Returns a function that gives the same excerpt for the same line. */
+function excerpts(readSource: ExplainOptions['readSource']): (line: SourceLine) => SourceExcerpt {
+  const known = new Map<string, SourceExcerpt>();
+  return ({ file, package: name, line }) => {
+    const place = { file, ...(name !== undefined && { package: name }) };
+    const key = `${name} ${file}:${line}`;
+    if (!known.has(key)) {
+      const firstLine = Math.max(1, line - excerptRadius);
+      const lines = readSource?.(place)?.trimEnd().split(/\r?\n/).slice(firstLine - 1, line + excerptRadius) ?? [];
+      known.set(key, { ...place, line, firstLine, lines: lines.map((text) => text.slice(0, excerptLineMax)) });
+    }
+    return known.get(key) as SourceExcerpt;
+  };
+}
+
+function detailOf(run: RunActions, endNs: number, excerptOf: (line: SourceLine) => SourceExcerpt): CapturedDetail {
+  const indexes = new Map<SourceExcerpt, number>();
+  const indexOf = (line: SourceLine): number => {
+    const excerpt = excerptOf(line);
+    return indexes.get(excerpt) ?? indexes.set(excerpt, indexes.size).size - 1;
+  };
+  const detailed = run.all.filter((action) => action.source !== undefined || (action.kind === 'message' && action.to !== action.lane));
+  const before = detailed.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
+  const start = Math.max(0, before - detailedEventsMax);
+  const events: Record<number, EventDetail> = {};
+  for (const action of detailed.slice(start, start + detailedEventsMax)) {
+    const [event = -1] = action.events;
+    if (run.capture.trace.lanes[event] !== action.lane && action.kind === 'message') continue;
+    const { request, response, to } = action.kind === 'message' ? action : { request: undefined, response: undefined, to: 0 };
+    events[event] ??= {
+      ...(action.source && { source: indexOf(action.source) }),
+      ...(request?.payload && { to, request: request.payload, requestFate: fateOf(request, Infinity) }),
+      ...(response?.payload && { response: response.payload, responseFate: fateOf(response, Infinity) }),
+    };
+  }
+  const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({ atNs, lane, event: Math.floor(order), label }));
+  return { events, sources: [...indexes.keys()], serviceEvents };
+}

@@ -1,0 +1,138 @@
+/**
+ * Groups a run's fault events into episodes, which is what a reader calls one fault: the two directions of a
+ * partition with the heal that ends them, or a crash with its restart. It also edits fault schedules, to remove
+ * an episode or to move it in time.
+ */
+import { msg, type StructuredMessage } from '../base/message.ts';
+import { referencesIn } from '../faults/fields.ts';
+import type { FaultRegistry } from '../faults/registry.ts';
+import { type FaultAction, isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
+import { isRepair } from '../search/recovery.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { ExplainedFault } from '../trace/explanation.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+
+/** A fault with its repair. */
+export interface Episode extends ExplainedFault {
+  /** The machines and clients that it names. Empty if it affects the whole network. */
+  readonly lanes: readonly number[];
+  /** Whether it acts on links, and not on machines. */
+  readonly isOnLinks: boolean;
+  /** The lanes that stand for it in a diagram: its machines, or the smaller side of its links. */
+  readonly targets: readonly number[];
+  /** Its entries in the fault schedule, and those of its repairs. */
+  readonly entries: readonly ScheduledFault[];
+  readonly repairs: readonly ScheduledFault[];
+}
+
+/** A `fault` event. The recovery phase's repairs have no entry in the schedule. */
+interface Injection {
+  readonly event: number;
+  readonly atNs: number;
+  readonly action: FaultAction;
+  readonly entry: ScheduledFault | undefined;
+  readonly isRepair: boolean;
+  readonly lanes: readonly number[];
+  /** The same lanes, by the field that names them. Only a fault on links has more than one. */
+  readonly sides: readonly (readonly number[])[];
+}
+
+/** Returns the run's episodes in time order. */
+export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: CompleteScenario): Episode[] {
+  const injections = injectionsOf(file, registry, scenario);
+  const groups: [Injection, ...Injection[]][] = [];
+  for (const each of injections) {
+    if (each.entry === undefined || each.isRepair) continue;
+    const last = groups.at(-1);
+    if (last?.[0].atNs === each.atNs && last[0].action.kind === each.action.kind) last.push(each);
+    else groups.push([each]);
+  }
+  return groups.map((group): Episode => {
+    const [{ event, atNs, action, sides }] = group;
+    const ends = group.map((start) => injections.find((later) => endsFault(later, start, registry)));
+    const lasting = 'forNs' in action && typeof action.forNs === 'number' ? atNs + action.forNs : Infinity;
+    const endNs = Math.min(lasting, Math.max(...ends.map((end) => end?.atNs ?? Infinity)));
+    const lanes = [...new Set(group.flatMap((each) => each.lanes))];
+    const smallest = group.flatMap((each) => each.sides).reduce((a, b) => (b.length < a.length ? b : a), lanes);
+    return {
+      kind: action.kind,
+      label: labelOf(file, registry, group),
+      atNs,
+      ...(endNs < Infinity && { endNs }),
+      event,
+      lanes,
+      isOnLinks: sides.length !== 1,
+      targets: sides.length > 1 ? smallest : lanes,
+      entries: group.flatMap(({ entry }) => entry ?? []),
+      repairs: [...new Set(ends.flatMap((end) => (end?.isRepair === true ? (end.entry ?? []) : [])))],
+    };
+  });
+}
+
+function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenario: CompleteScenario) {
+  const entries = info.faultSchedule.filter((entry) => !isAnnotation(entry));
+  const clients = info.lanes.filter(({ kind }) => kind === 'client');
+  let next = 0;
+  return eventsOfKind(trace, 'fault').map((event): Injection => {
+    const atNs = trace.timesNs[event] as number;
+    const action = JSON.parse(trace.text(event, 0)) as FaultAction;
+    const isScheduled = entries[next]?.atNs === atNs && entries[next]?.kind === action.kind;
+    const references = referencesIn(registry.find(action)?.fields ?? {}, action).map(
+      ({ name, target, number }) => ({ name, lane: target === 'client' ? (clients[number - 1]?.id ?? 0) : number }),
+    );
+    const names = [...new Set(references.map(({ name }) => name))];
+    return {
+      event,
+      atNs,
+      action,
+      entry: isScheduled ? entries[next++] : undefined,
+      isRepair: isRepair({ ...action, atNs }, registry, scenario),
+      lanes: references.map(({ lane }) => lane),
+      sides: names.map((field) => references.filter(({ name }) => name === field).map(({ lane }) => lane)),
+    };
+  });
+}
+
+function endsFault(later: Injection, start: Injection, registry: FaultRegistry): boolean {
+  if (later.event <= start.event) return false;
+  const isSameKind = later.isRepair && later.action.kind === start.action.kind;
+  if (!isSameKind && registry.find(later.action)?.ends?.includes(start.action.kind) !== true) return false;
+  return later.sides.every((side, at) => (start.sides[at] ?? []).every((lane) => side.includes(lane)));
+}
+
+function labelOf({ info }: RunFile, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
+  const [first, second, ...others] = group as [Injection, ...Injection[]];
+  if (second === undefined) return registry.describe(first.action, info);
+  const isTwoWay = others.length === 0 && first.sides.join('|') === second.sides.toReversed().join('|');
+  if (!isTwoWay || first.action.kind !== 'partition' || first.action.only !== undefined)
+    return registry.flag(
+      group.map(({ action }) => action),
+      info,
+    ).long;
+  const [few = [], many = []] = first.sides
+    .toSorted((a, b) => a.length - b.length)
+    .map((side) => side.map((lane) => info.lanes[lane]?.name ?? ''));
+  return few.length + many.length === info.lanes.length - 1 && many.length > 2
+    ? msg('explain/isolate', 'partition {few} from all others', { few })
+    : msg('explain/partition', 'partition {few} from {many}', { few, many });
+}
+
+/** Returns the schedule without the episode's faults. Its repairs stay, because they may end others too. */
+export function withoutEpisode(schedule: readonly ScheduledFault[], episode: Episode): ScheduledFault[] {
+  return schedule.filter((entry) => !episode.entries.includes(entry));
+}
+
+/** Returns the schedule with the episode moved by `byNs`. A repair that also ends another fault stays. */
+export function withEpisodeMoved(
+  schedule: readonly ScheduledFault[],
+  episode: Episode,
+  episodes: readonly Episode[],
+  byNs: number,
+): ScheduledFault[] {
+  const shared = episodes.flatMap((other) => (other === episode ? [] : other.repairs));
+  const moved = [...episode.entries, ...episode.repairs.filter((entry) => !shared.includes(entry))];
+  return schedule
+    .map((entry) => (moved.includes(entry) ? { ...entry, atNs: entry.atNs + byNs } : entry))
+    .sort((a, b) => a.atNs - b.atNs);
+}

@@ -1,0 +1,384 @@
+/**
+ * Selects the actions and faults that explain a violation. Several rules each nominate actions with a score,
+ * and the best ones fill the rows:
+ *
+ *     evidence      what the violation cites, or else what its property read
+ *     causes        the ancestors of the evidence, and what went wrong among its descendants
+ *     faults        for each fault, what it interrupted, the first message that it hit, and the retry
+ *     services      the services' events, above all those that mention an id from a selected action
+ *     values        the few other actions that mention a value from the violation
+ *     difference    the first action that differs from the passing run
+ *
+ * The rules know nothing about any program or service. They decide only what is shown: each row states a fact of
+ * the run, whether or not it matters.
+ */
+import type { MessageField } from '../base/message.ts';
+import type { StateRead } from '../run/recorder.ts';
+import { Kind } from '../trace/kinds.ts';
+import type { Violation } from '../trace/violation.ts';
+import { type Action, identityOf, isHit, lanesOf, outcomeOf, shapeOf, textOf } from './action.ts';
+import type { Episode } from './faults.ts';
+import type { RunActions } from './run_actions.ts';
+
+/** What an explanation shows. */
+export interface Selection {
+  readonly actions: readonly Action[];
+  /** Those of `actions` that the violation cites or that its property read. */
+  readonly evidence: ReadonlySet<Action>;
+  /** The faults to show, the likeliest cause first. */
+  readonly episodes: readonly Episode[];
+  /** When the violation is complete. Nothing later is shown. */
+  readonly endNs: number;
+}
+
+/** What the selection starts from. */
+export interface SelectionInput {
+  readonly run: RunActions;
+  readonly violation: Violation;
+  readonly episodes: readonly Episode[];
+  /** The steps with which a service explains its own violation. */
+  readonly given: readonly Action[];
+  /** The passing run, and the first action of the failing run that differs from it. */
+  readonly passing?: { readonly run: RunActions; readonly episode: Episode; readonly differing?: Action | undefined };
+}
+
+/** The rows for actions and faults. With the violation, they fit one screen. */
+const rowsMax = 14;
+const faultsMax = 4;
+const evidenceMax = 5;
+/** A value that more actions mention does not identify anything. */
+const mentionsMax = 8;
+
+const Score = {
+  cited: 100,
+  given: 95,
+  differing: 92,
+  read: 84,
+  relatedEvent: 83,
+  hit: 80,
+  retry: 68,
+  value: 64,
+  interrupted: 62,
+  effect: 60,
+  last: 58,
+  resumed: 56,
+  event: 50,
+  /** An action with a lower score is left out even if there is room. */
+  min: 40,
+} as const;
+/** What each step along a chain of causes costs. */
+const stepCost = 7;
+
+/** Selects what to show. */
+export function select(input: SelectionInput): Selection {
+  return new Selector(input).select();
+}
+
+class Selector {
+  private readonly input: SelectionInput;
+  private readonly run: RunActions;
+  private readonly scores = new Map<Action, number>();
+  private readonly evidence = new Set<Action>();
+  private readonly cited: readonly Action[];
+  private readonly endNs: number;
+  /** The actions up to the violation. */
+  private readonly actions: readonly Action[];
+  private readonly endOrder: number;
+
+  constructor(input: SelectionInput) {
+    const { run, violation } = input;
+    const { trace } = run.capture;
+    this.input = input;
+    this.run = run;
+    this.cited = citedBy(violation, run.all);
+    const endOf = (action: Action): number =>
+      action.kind === 'message' ? (action.response?.arrival?.atNs ?? action.atNs) : action.atNs;
+    this.endNs = Math.max(violation.atNs, ...[...this.cited, ...input.given].map(endOf));
+    // Leave out what the program goes on to do in the instant of the violation.
+    const marks = [...violation.evidence, ...[...this.cited, ...input.given].map(({ order }) => order)];
+    const last = Math.max(...marks.filter((order) => trace.timesNs[Math.floor(order)] === this.endNs));
+    this.endOrder = last;
+    this.actions = run.all.filter((action) => this.isInTime(action));
+  }
+
+  private isInTime({ atNs, order }: Action): boolean {
+    return atNs < this.endNs || (atNs === this.endNs && (this.endOrder < 0 || order <= this.endOrder));
+  }
+
+  select(): Selection {
+    const { given, passing } = this.input;
+    for (const action of given) this.nominate(action, Score.given);
+    for (const action of this.cited) this.addEvidence(action, Score.cited);
+    this.addNamedMachines();
+    if (this.cited.length === 0) this.addReads();
+    this.addValues();
+    const episodes = this.rankEpisodes().slice(0, faultsMax);
+    if (given.length === 0) for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
+    if (this.cited.length + given.length === 0) this.addLastActions();
+    if (given.length === 0) this.addServiceEvents(episodes);
+    this.nominate(passing?.differing, Score.differing);
+    return { actions: this.best(rowsMax - episodes.length), evidence: this.evidence, episodes, endNs: this.endNs };
+  }
+
+  private nominate(action: Action | undefined, score: number): void {
+    if (action === undefined || !this.isInTime(action)) return;
+    this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
+  }
+
+  /** The lanes of the actions that were nominated so far. */
+  private involvedLanes(): Set<number> {
+    return new Set([...this.scores.keys()].flatMap(lanesOf));
+  }
+
+  // --- Evidence and its causes
+
+  private addEvidence(action: Action, score: number): void {
+    this.evidence.add(action);
+    this.nominate(action, score);
+    this.addAncestors(this.run.parentOf(action), score - 2 * stepCost, action);
+    // What the program went on to do in the same turn, and what the action set off.
+    const siblings = this.actions.filter(
+      ({ lane, cause, order, atNs }) =>
+        lane === action.lane && cause === action.cause && order > action.order && atNs === action.atNs,
+    );
+    for (const next of siblings.slice(0, 3)) this.nominate(next, score - (isHit(next) ? 12 : 50));
+    this.addDescendants(action, score - 12, 3);
+  }
+
+  /** Nominates a chain of causes. It ends where it starts to repeat itself, as a polling loop does. */
+  private addAncestors(first: Action | undefined, score: number, effect?: Action): void {
+    const shapes = new Set(effect && [shapeOf(effect)]);
+    let action = first;
+    for (let left = score; action !== undefined && left > score - 3 * stepCost; left -= stepCost) {
+      if (shapes.has(shapeOf(action)) || isFirstStart(action)) return;
+      shapes.add(shapeOf(action));
+      this.nominate(action, left);
+      action = this.run.parentOf(action);
+    }
+  }
+
+  /** Nominates what an action set off on other machines, above all what then went wrong. */
+  private addDescendants(action: Action, score: number, depth: number): void {
+    if (depth === 0 || action.kind !== 'message') return;
+    const effects = this.run.childrenOf(action).filter(({ lane }) => lane === action.to);
+    for (const effect of effects.slice(0, 6)) {
+      this.nominate(effect, isHit(effect) ? score : score - 32);
+      this.addDescendants(effect, score - stepCost, depth - 1);
+    }
+  }
+
+  /** A process that fails is named in the violation's fields. Its last actions led to the failure. */
+  private addNamedMachines(): void {
+    const { violation, given } = this.input;
+    const { info, trace } = this.run.capture;
+    if (given.length > 0) return;
+    const names = valuesIn(violation.fields);
+    for (const { id: lane } of info.lanes.filter(({ name }) => names.includes(name))) {
+      const own = this.actions.filter((action) => lanesOf(action).includes(lane) && !isFirstStart(action));
+      for (const [age, action] of own.slice(-3).reverse().entries())
+        this.nominate(action, Score.read - 2 * age * stepCost);
+      // The event that the machine was handling when it failed.
+      const end = violation.evidence.find((event) => trace.kinds[event] === Kind.violation) ?? -1;
+      if (trace.lanes[end - 1] === lane)
+        this.addAncestors(this.run.causeOf({ cause: end - 1, order: end }), Score.cited - stepCost);
+    }
+  }
+
+  /** Without cited evidence, the logs and files that the property read stand in for it. */
+  private addReads(): void {
+    const { violation, passing, episodes } = this.input;
+    const { recorder, world } = this.run.capture;
+    const reads = recorder.failedReads.get(violation.id);
+    if (reads === undefined) return;
+    const read = this.actionsRead(reads);
+    // A property that read neither can only have learned of the clients' doings from their notes.
+    if (reads.length === 0 && world.notes.length > 0) {
+      const { trace } = this.run.capture;
+      const notes = this.actions.filter(({ events }) => trace.kinds[events[0] ?? -1] === Kind.note);
+      for (const note of notes.slice(-2)) this.nominate(note, Score.last);
+    }
+    const usual = new Set(passing?.run.all.map(identityOf));
+    const seen = new Set<string>();
+    const isUnusual = (action: Action): boolean => passing !== undefined && !usual.has(identityOf(action));
+    const faultNs = (passing?.episode ?? episodes.at(-1))?.atNs ?? Infinity;
+    const repeated = read.find((action) => seen.size === seen.add(textOf(action)).size && action.atNs >= faultNs);
+    const isRare = seen.size > read.length / 2;
+    const mentioned = this.mentions(wordsOf(violation.message), read);
+    const picks = [
+      ...read.filter(isHit).slice(-2),
+      ...(repeated !== undefined && isRare ? [read.find((each) => textOf(each) === textOf(repeated)), repeated] : []),
+      ...mentioned.slice(-2),
+      read.find(isUnusual),
+      read.findLast(({ atNs }) => atNs <= faultNs),
+      read.find(({ atNs }) => atNs > faultNs),
+      read.at(-1),
+      ...(read.length <= evidenceMax ? read : []),
+    ].filter((action) => action !== undefined);
+    for (const [rank, action] of [...new Set(picks)].slice(0, evidenceMax).entries()) {
+      this.addEvidence(action, Score.read - 5 * rank);
+      this.nominate(action, Score.read);
+    }
+  }
+
+  private actionsRead(reads: readonly StateRead[]): Action[] {
+    const { logs } = this.run.capture.world;
+    const topics = new Set(reads.flatMap((read) => ('topic' in read ? read.topic : [])));
+    const events = new Set([...topics].flatMap((topic) => logs.eventsOf(topic)));
+    const files = new Set(reads.flatMap((read) => ('path' in read ? `${read.lane} ${read.path}` : [])));
+    return this.actions.filter(
+      (action) =>
+        (action.kind === 'log' && events.has(action.order)) ||
+        (action.kind === 'file' && files.has(`${action.lane} ${action.path}`)),
+    );
+  }
+
+  /** Returns the actions that mention one of the values, leaving out the values that many mention. */
+  private mentions(values: readonly string[], among: readonly Action[]): Action[] {
+    const found = new Map(values.map((value) => [value, [] as Action[]]));
+    for (const action of among) for (const word of wordsIn(action)) found.get(word)?.push(action);
+    return [...found.values()].filter(({ length }) => length <= mentionsMax).flat();
+  }
+
+  private addValues(): void {
+    // Small numbers turn up everywhere, with different meanings.
+    const values = wordsOf(this.input.violation.message).filter((word) => word.length > 3 && !/^[\d.]+$/.test(word));
+    const names = this.run.capture.info.lanes.map(({ name }) => name);
+    for (const action of this.mentions(values.filter((word) => !names.includes(word)), this.actions))
+      this.nominate(action, Score.value);
+  }
+
+  /** Where nothing is cited, as when progress is lacking, it matters what each program did last. */
+  private addLastActions(): void {
+    const lanes = this.involvedLanes();
+    const own = this.actions.filter(
+      (action) => !this.run.internalLanes.has(action.lane) && !isFirstStart(action) && action.kind !== 'service',
+    );
+    for (const lane of new Set(own.map((action) => action.lane))) {
+      const last = own.findLast((action) => action.lane === lane);
+      const score = lanes.has(lane) || lanes.size === 0 ? Score.last : Score.min;
+      this.nominate(last, last !== undefined && isHit(last) ? score + 2 * stepCost : score);
+      this.addAncestors(last && this.run.parentOf(last), score - stepCost, last);
+    }
+  }
+
+  // --- Faults and services
+
+  /** Orders the faults before the violation by how closely they touch the nominated actions. */
+  private rankEpisodes(): Episode[] {
+    const { episodes, passing, given } = this.input;
+    const nominated = [...this.scores.keys()];
+    const lanes = this.involvedLanes();
+    const startNs = Math.min(this.endNs, ...nominated.map(({ atNs }) => atNs));
+    const earlier = episodes.filter(({ atNs }) => atNs <= this.endNs);
+    const scoreOf = (episode: Episode): number =>
+      (episode === passing?.episode ? 8 : 0) +
+      (nominated.some((action) => isHit(action) && hits(episode, action)) ? 4 : 0) +
+      (given.some(({ cause }) => cause === episode.event) ? 4 : 0) +
+      (episode.targets.some((lane) => lanes.has(lane)) ? 1 : 0) +
+      ((episode.endNs ?? episode.atNs) >= startNs ? 2 : 0);
+    const ranked = earlier
+      .map((episode) => ({ episode, score: scoreOf(episode) }))
+      .sort((a, b) => b.score - a.score || b.episode.event - a.episode.event);
+    const isRelevant = ({ score }: { score: number }, rank: number): boolean =>
+      earlier.length <= faultsMax || score >= 3 || rank < 2;
+    return ranked.filter(isRelevant).map(({ episode }) => episode);
+  }
+
+  private addConsequences(episode: Episode, penalty: number): void {
+    const lanes = this.involvedLanes();
+    const victims = this.actions.filter((action) => isHit(action) && hits(episode, action));
+    const first =
+      victims.find((action) => this.scores.has(action)) ??
+      victims.find((action) => lanesOf(action).every((lane) => lanes.has(lane))) ??
+      victims[0];
+    this.nominate(first, Score.hit - penalty);
+    if (first !== undefined) {
+      const retry = this.actions.find((each) => each.order > first.order && identityOf(each) === identityOf(first) && !isHit(each));
+      if (first.kind === 'message' && first.failure !== undefined) this.nominate(retry, Score.retry - penalty);
+      for (const call of retry === undefined || !this.scores.has(retry) ? [first] : [first, retry])
+        for (const effect of this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane).slice(0, 2))
+          this.nominate(effect, Score.effect - penalty);
+    }
+    for (const lost of victims.filter(({ kind }) => kind !== 'message').slice(-3))
+      this.nominate(lost, Score.hit - penalty);
+    if (episode.isOnLinks) return;
+    for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
+      const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));
+      const before = own.filter(({ order }) => order < episode.event).slice(-3);
+      for (const [age, action] of before.reverse().entries())
+        this.nominate(action, Score.interrupted - penalty - age * stepCost);
+      this.nominate(before[0] && this.run.parentOf(before[0]), Score.interrupted - penalty - stepCost);
+      const after = own.filter(({ atNs, order }) => order > episode.event && atNs >= (episode.endNs ?? 0));
+      for (const [age, action] of after.slice(0, 3).entries())
+        this.nominate(action, Score.resumed - penalty - age * stepCost);
+    }
+  }
+
+  private addServiceEvents(episodes: readonly Episode[]): void {
+    const nominated = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
+    const ids = new Set(nominated.flatMap(wordsIn).filter((word) => word.length > 3));
+    const startNs = Math.min(...episodes.map(({ atNs }) => atNs));
+    const events = this.actions.filter(({ kind, atNs }) => kind === 'service' && atNs >= startNs);
+    const isRelated = (event: Action): boolean => wordsIn(event).some((word) => ids.has(word));
+    for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
+    // The first changes after a fault are likely to be its doing.
+    for (const event of events.slice(0, 2)) this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));
+  }
+
+  /** Fills the rows. Of the actions that merely repeat one another, only the best is shown. */
+  private best(rows: number): Action[] {
+    const chosen: Action[] = [];
+    const shapes = new Set<string>();
+    let left = rows;
+    for (const [action, score] of [...this.scores].sort(([a, x], [b, y]) => y - x || b.order - a.order)) {
+      const cost = action.kind === 'message' && action.failure !== undefined && action.to !== action.lane ? 2 : 1;
+      const isRepetition = score < Score.effect && shapes.has(shapeOf(action));
+      if (score < Score.min || isRepetition || (cost > left && score < Score.differing)) continue;
+      shapes.add(shapeOf(action));
+      chosen.push(action);
+      left -= cost;
+    }
+    return chosen.sort((a, b) => a.order - b.order);
+  }
+}
+
+function citedBy({ evidence, operations }: Violation, actions: readonly Action[]): Action[] {
+  const ofOperations = operations.flatMap((id) => actions.find(({ operation }) => operation === id) ?? []);
+  const ofEvents = evidence.flatMap((event) => actions.find(({ events }) => events.includes(event)) ?? []);
+  return [...new Set([...ofOperations, ...ofEvents])].slice(0, evidenceMax);
+}
+
+function isFirstStart(action: Action): boolean {
+  return action.kind === 'process' && action.label.messageId === 'explain/starts';
+}
+
+/** Whether a fault was active, in the right place, while the action was under way. */
+function hits(episode: Episode, action: Action): boolean {
+  const { atNs, endNs = Infinity, lanes, targets, isOnLinks } = episode;
+  if (action.kind !== 'message') return !isOnLinks && targets.includes(action.lane) && action.atNs <= endNs;
+  const isPlaced = isOnLinks
+    ? lanes.length === 0 || (lanesOf(action).every((lane) => lanes.includes(lane)) && lanesOf(action).some((lane) => targets.includes(lane)))
+    : lanesOf(action).some((lane) => targets.includes(lane));
+  const lastLeg = action.response ?? action.request;
+  const doneNs = action.failure?.atNs ?? lastLeg.arrival?.atNs ?? lastLeg.atNs + inFlightNs;
+  return isPlaced && action.atNs <= endNs && doneNs >= atNs;
+}
+
+/** How long a message that never arrived may have been on its way. */
+const inFlightNs = 100_000_000;
+
+/** The words of a text that may be values: those with a digit. */
+function wordsOf(text: string): string[] {
+  return [...new Set(text.match(/[\w-]+(?:\.\d+)?/g))].filter((word) => /\d/.test(word));
+}
+
+function wordsIn(action: Action): string[] {
+  const bodies = action.kind === 'message' ? [action.request, action.response].map((leg) => leg?.payload?.body) : [];
+  return wordsOf([textOf(action), outcomeOf(action), ...bodies].join(' '));
+}
+
+/** The strings in a message's fields, however deeply they are nested. */
+export function valuesIn(field: MessageField | Violation['fields']): string[] {
+  if (typeof field !== 'object' || field === null) return typeof field === 'string' ? [field] : [];
+  return Object.values(field).flatMap(valuesIn);
+}

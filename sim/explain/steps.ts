@@ -1,0 +1,151 @@
+/**
+ * Lays out selected actions as the steps of a sequence diagram. A call takes one row if nothing that is shown
+ * happens between its request and its response. Otherwise the response gets a row of its own, and so does a
+ * call's failure.
+ */
+import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import type { ExplanationColumn, MessageFate, SourceExcerpt, Step } from '../trace/explanation.ts';
+import type { SourceLine } from '../trace/violation.ts';
+import { abridge, type Action, type Capture, type Leg, type MessageAction } from './action.ts';
+import type { Episode } from './faults.ts';
+
+/** A step with its place among the trace's events, and the action that it shows. */
+export interface PlacedStep {
+  readonly step: Step;
+  readonly order: number;
+  readonly action?: Action;
+}
+
+/** The columns of a diagram. */
+export class Columns {
+  readonly list: readonly ExplanationColumn[];
+
+  /**
+   * Creates a column for each of these lanes. A collapsed service has one column for all its machines, unless
+   * it is among the `expanded` ones.
+   */
+  constructor({ info, services }: Capture, lanes: Iterable<number>, expanded: ReadonlySet<string>) {
+    const columns = new Map<string, ExplanationColumn>();
+    for (const lane of lanes) {
+      const group = services.find(
+        ({ name, service, machines }) => service.collapsed && machines.includes(lane) && !expanded.has(name),
+      );
+      const name = group?.name ?? info.lanes[lane]?.name ?? '';
+      if (!columns.has(name)) columns.set(name, { name, lanes: group?.machines ?? [lane] });
+    }
+    // Clients come first. Otherwise the order of first appearance keeps most arrows short.
+    const rank = ({ lanes: [lane = 0] }: ExplanationColumn): number => (info.lanes[lane]?.kind === 'client' ? 0 : 1);
+    this.list = [...columns.values()].sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Returns the index of a lane's column, or -1. */
+  of(lane: number): number {
+    return this.list.findIndex(({ lanes }) => lanes.includes(lane));
+  }
+}
+
+/** What a layout needs besides the actions. */
+export interface Layout {
+  readonly capture: Capture;
+  readonly columns: Columns;
+  /** What has not arrived by this time counts as lost. */
+  readonly endNs: number;
+  readonly evidence: ReadonlySet<Action>;
+  readonly excerptOf: (line: SourceLine) => SourceExcerpt;
+}
+
+/** States what became of a message by `endNs`. */
+export function fateOf({ arrival, obstacle }: Leg, endNs: number): MessageFate {
+  if (arrival === undefined) {
+    const note =
+      obstacle === undefined
+        ? msg('explain/never-received', 'never received')
+        : msg('explain/lost', 'never arrives ({obstacle})', { obstacle });
+    return { status: 'lost', note };
+  }
+  const arrivedNs = arrival.atNs;
+  // Milliseconds are precise enough for a delay, and much easier to read.
+  const atNs = Math.round(arrivedNs / 1e6) * 1e6;
+  if (obstacle === undefined) return { status: 'delivered', arrivedNs };
+  if (arrivedNs <= endNs)
+    return { status: 'delayed', arrivedNs, note: msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }) };
+  const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });
+  return { status: 'lost', arrivedNs, note };
+}
+
+/** Returns the steps of these actions and faults, in order. `all` numbers the faults. */
+export function layOut(
+  layout: Layout,
+  actions: readonly Action[],
+  episodes: readonly Episode[],
+  all: readonly Episode[],
+): PlacedStep[] {
+  const { columns } = layout;
+  const faults = episodes.map((episode): PlacedStep => {
+    const { atNs, endNs, label, event, targets } = episode;
+    const affected = [...new Set(targets.map((lane) => columns.of(lane)))].filter((column) => column >= 0);
+    const step = { atNs, label, events: [event], fault: all.indexOf(episode), columns: affected };
+    return { order: event, step: { kind: 'fault', ...step, ...(endNs !== undefined && { endNs }) } };
+  });
+  const starts = [...actions.map(({ order }) => order), ...faults.map(({ order }) => order)];
+  const steps = actions.flatMap((action) =>
+    action.kind === 'message' && action.to !== action.lane
+      ? messageSteps(layout, action, starts)
+      : localStep(layout, action),
+  );
+  return [...steps, ...faults].sort((a, b) => a.order - b.order);
+}
+
+function baseOf({ evidence, excerptOf }: Layout, action: Action) {
+  const { atNs, events, source } = action;
+  return { atNs, events, ...(evidence.has(action) && { isEvidence: true }), ...(source && { source: excerptOf(source) }) };
+}
+
+function localStep(layout: Layout, action: Action): PlacedStep {
+  const { order, lane } = action;
+  const column = layout.columns.of(lane);
+  const base = { ...baseOf(layout, action), column };
+  if (action.kind === 'message') {
+    const outcome = action.failure?.text ?? action.response?.label;
+    const call = action.request.label;
+    const label = outcome === undefined ? verbatim(call) : outcomeLabel(call, outcome);
+    return { order, action, step: { kind: 'operation', ...base, label } };
+  }
+  const { kind, text, fields } = action;
+  // In a column for several machines, the label must name the machine.
+  const isShared = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
+  const machine = layout.capture.world.nameOf(lane);
+  const label = isShared ? msg('explain/on-machine', '{machine} {what}', { machine, what: action.label }) : action.label;
+  return { order, action, step: { kind, ...base, label, ...(text !== undefined && { text }), ...(fields && { fields }) } };
+}
+
+function outcomeLabel(call: string, outcome: string): StructuredMessage {
+  return msg('explain/outcome', '{call}: {outcome}', { call: abridge(call, 32), outcome: abridge(outcome, 60) });
+}
+
+function messageSteps(layout: Layout, action: MessageAction, starts: readonly number[]): PlacedStep[] {
+  const { columns, endNs } = layout;
+  const { order, request, failure } = action;
+  const response = action.response !== undefined && action.response.atNs <= endNs ? action.response : undefined;
+  const [from, to] = [columns.of(action.lane), columns.of(action.to)];
+  const base = {
+    kind: 'message' as const,
+    ...baseOf(layout, action),
+    ...(request.payload && { request: request.payload }),
+    ...(response?.payload && { response: response.payload }),
+  };
+  const reply = response && { label: verbatim(response.label), fate: fateOf(response, endNs) };
+  const isApart =
+    response !== undefined &&
+    (starts.some((other) => other > order && other < response.order) || (failure?.order ?? Infinity) < response.order);
+  const first = { ...base, from, to, label: verbatim(request.label), fate: fateOf(request, endNs) };
+  const steps: PlacedStep[] = [{ order, action, step: { ...first, ...(reply && !isApart && { reply }) } }];
+  if (reply !== undefined && isApart)
+    steps.push({ order: response.order, action, step: { ...base, ...reply, from: to, to: from, atNs: response.atNs } });
+  if (failure !== undefined && failure.atNs <= endNs) {
+    const label = outcomeLabel(request.label.replace(/ [{[].*/, ''), failure.text);
+    const step = { kind: 'operation' as const, ...baseOf(layout, action), column: from, atNs: failure.atNs, label };
+    steps.push({ order: failure.order, action, step });
+  }
+  return steps;
+}

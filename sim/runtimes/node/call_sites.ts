@@ -1,0 +1,64 @@
+/**
+ * Finds the line of the user's program behind a system call, in a replay that captures source lines.
+ *
+ * The current stack often has only a library's frames, because a client such as gRPC's sends a request several
+ * promises after the program asked for it. So each asynchronous resource remembers the stack that created it, and
+ * the resource that was running then:
+ *
+ *     await etcd.put()  <-  promise in etcd3  <-  promise in grpc-js  <-  the current stack
+ *
+ * The nearest stack with a frame of the user's own code wins. Stacks are formatted only when they are needed.
+ */
+import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { userFrames } from '../../run/location.ts';
+
+interface Origin {
+  readonly error: Error;
+  readonly parent: Origin | undefined;
+  readonly depth: number;
+  /** The user's innermost frame in `error`, once it has been looked up. Null if there is none. */
+  frame?: string | null;
+}
+
+/** A chain is dropped at this length, so that a library's endless loop does not retain all its stacks. */
+const depthMax = 60;
+const framesPerOrigin = 8;
+const framesPerCall = 40;
+
+const origins = new WeakMap<object, Origin>();
+let users = 0;
+
+function originHere(frames: number): Origin {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = frames;
+  const error = new Error();
+  Error.stackTraceLimit = stackTraceLimit;
+  const parent = origins.get(executionAsyncResource());
+  return parent === undefined || parent.depth >= depthMax
+    ? { error, parent: undefined, depth: 0 }
+    : { error, parent, depth: parent.depth + 1 };
+}
+
+const hook = createHook({
+  init(_id, type, _trigger, resource) {
+    // A longer-lived resource, such as a session, serves many callers, and its creator is only the first.
+    if (type === 'PROMISE' || type === 'TickObject' || type === 'Microtask')
+      origins.set(resource, originHere(framesPerOrigin));
+  },
+});
+
+/** Tracks the origins of asynchronous resources until the returned function is called. */
+export function trackCallSites(): () => void {
+  if (users++ === 0) hook.enable();
+  return () => void (--users === 0 && hook.disable());
+}
+
+/** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */
+export function findCallSite(stackOf: (error: Error) => string): string | undefined {
+  for (let origin: Origin | undefined = originHere(framesPerCall); origin; origin = origin.parent) {
+    if (origin.frame === undefined)
+      origin.frame = userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
+    if (origin.frame !== null) return `    ${origin.frame}`;
+  }
+  return undefined;
+}
