@@ -9,6 +9,8 @@ import { grouped } from '../../sim/api/format.ts';
 import { exitCodes, failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readRunFile, reportPage } from '../../sim/api/run_files.ts';
+import { formatMarkdown } from '../../sim/api/explanation_text.ts';
+import type { Explanation } from '../../sim/trace/explanation.ts';
 
 const name = 'convert';
 
@@ -28,8 +30,14 @@ const formats: readonly Format[] = [
   },
   { extension: '.jsonl.gz', description: 'JSON lines, gzipped', chunks: gzippedLines },
   { extension: '.jsonl', description: 'JSON lines', chunks: jsonLines },
+  {
+    extension: '.explanation.json',
+    description: "the failure's explanation, as JSON",
+    chunks: (file) => [`${JSON.stringify(explanationOf(file), null, 2)}\n`],
+  },
   { extension: '.json', description: 'a Chrome trace, for Perfetto', chunks: chromeTrace },
   { extension: '.html', description: 'a self-contained HTML report', chunks: page },
+  { extension: '.md', description: "the failure's explanation, as Markdown with a Mermaid diagram", chunks: (file) => [formatMarkdown(explanationOf(file))] },
 ];
 
 /** Defines `detcd convert`. */
@@ -42,7 +50,7 @@ export function defineConvert(command: CliCommand): void {
     .json()
     .addHelpText(
       'after',
-      `\nFormats:\n${formats.map(({ extension, description }) => `  ${extension.padEnd(12)}${description}`).join('\n')}`,
+      `\nFormats:\n${formats.map(({ extension, description }) => `  ${extension.padEnd(20)}${description}`).join('\n')}`,
     )
     .exitCodes('0 success, 2 usage error or invalid trace')
     .runs(convert);
@@ -66,6 +74,13 @@ function convert(from: string, to: string, flags: JsonFlags): number {
   else
     print(`${to}: ${format.description}, ${grouped(result.events)} events, ${grouped(result.bytes)} bytes`);
   return exitCodes.passed;
+}
+
+function explanationOf({ info }: RunFile): Explanation {
+  if (info.explanation !== undefined) return info.explanation;
+  throw new UsageError(
+    `detcd ${name}: the trace has no explanation. Use the trace that \`detcd run\`, \`detcd shrink\` or a test wrote for a failure.`,
+  );
 }
 
 function writeChunks(path: string, chunks: Iterable<string | Uint8Array>): void {

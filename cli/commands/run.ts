@@ -28,6 +28,7 @@ import { reproduceCommand } from '../../sim/api/command_lines.ts';
 import { explainModuleState } from '../../sim/api/confirm.ts';
 import { runExitCode } from '../../sim/api/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
+import { explained } from '../../sim/api/explained_run.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {
@@ -72,13 +73,13 @@ interface RunLabels {
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file: executed, wallMs } = execute(request, !json);
-  const file = withEarnedVerdict(explainModuleState(request, executed));
+  const file = explained(request, withEarnedVerdict(explainModuleState(request, executed)));
   const { scenario, seed, options, verdict } = file.info;
   const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs], labels.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const reproduce = reproduceCommand(file.info, labels);
   if (json)
-    printJson({ ...labels.json, ...file.info, wallMs: Math.round(wallMs), files: written, reproduce });
+    printJson({ ...labels.json, ...file.info, detail: undefined, wallMs: Math.round(wallMs), files: written, reproduce });
   else {
     const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
     const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];

@@ -5,7 +5,6 @@ import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
 import {
-  describeControlRun,
   describeShrunkRun,
   keptReasons,
   loadCalls,
@@ -22,9 +21,10 @@ import {
   traceOptions,
 } from '../shared/flags.ts';
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
-import { Budget, grouped, plural, styleFor, formatViolation, wrapped } from '../../sim/api/format.ts';
+import { Budget, grouped, plural, styleFor, wrapped } from '../../sim/api/format.ts';
 import { formatVerdict } from '../../sim/api/verdict.ts';
-import { formatFooter } from '../shared/run_report.ts';
+import { describeShrinking, explainedShrunk } from '../../sim/api/explained_run.ts';
+import { formatFooter, formatViolationSection } from '../shared/run_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
 import { type LoadedScenario, loadScenario } from '../../sim/api/scenario_file.ts';
@@ -93,7 +93,8 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
         progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`),
     });
     progress.clear();
-    return finish(shrunk, flags, named, progress.elapsedMs);
+    const { elapsedMs } = progress;
+    return finish({ ...shrunk, file: explainedShrunk(request, shrunk) }, flags, named, elapsedMs);
   } catch (error) {
     progress.clear();
     if (!(error instanceof ShrinkError)) throw error;
@@ -103,8 +104,6 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
     void threads?.close();
   }
 }
-
-const linesShown = 40;
 
 /** Loads the user's scenario file. Returns null for a built-in scenario. */
 function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly path: string }) | null {
@@ -125,14 +124,13 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
       left,
       violation,
       withoutFaults,
-      info: file.info,
+      info: { ...file.info, detail: undefined },
       files: written,
     });
     return exitCodes.passed;
   }
   const style = styleFor(process.stdout);
   print(style(`${scenario}  seed ${seed}`, 'bold'));
-  print(style(wrapped(formatViolation(violation), ''), 'red'));
   print('');
   print(`  before  ${sizeText(before)}`);
   print(
@@ -144,10 +142,8 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   print(`  ${outcomeText(shrunk)}`);
   for (const part of kept) print(wrapped(keptReasons[part], '  '));
   print('');
-  for (const line of left.slice(0, linesShown)) print(`  ${line}`);
-  if (left.length > linesShown)
-    print(`  and ${plural(left.length - linesShown, 'more line')}; see the report`);
-  print(wrapped(describeControlRun(shrunk), '  '));
+  for (const line of formatViolationSection(file.info.verdict.violations[0] ?? violation, file.info.explanation, style)) print(line);
+  for (const line of describeShrinking(file.info, shrunk)) print(wrapped(line, '  '));
   print('');
   print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
   for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written))

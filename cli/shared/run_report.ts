@@ -16,6 +16,9 @@ import { formatKnobs } from '../../sim/base/format_values.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
+import { printable } from '../../core/base/bytes.ts';
+import { detailsBesides, formatExplanation } from '../../sim/api/explanation_text.ts';
+import type { Explanation } from '../../sim/trace/explanation.ts';
 
 /** What a command adds to a run's report. */
 export interface ReportOptions {
@@ -49,7 +52,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
       ...goalRows(info, verbose),
       ...checkRows(info.verdict.checks, verbose, style),
     ],
-    ...violationSections(info.verdict.violations, style),
+    ...violationSections(info, style),
     [verdict, ...footer],
   ];
   return sections.map((lines) => lines.join('\n')).join('\n\n');
@@ -117,19 +120,30 @@ function sizesOf({ lanes, options: { spares = 0 } }: RunInfo): string[] {
   });
 }
 
-function violationSections(violations: readonly Violation[], style: Style): string[][] {
+function violationSections({ verdict: { violations }, explanation }: RunInfo, style: Style): string[][] {
   // One bug often violates a property many times, so show the first violation of each property.
   const shown = violations
     .filter(({ id }, at) => violations.findIndex((each) => each.id === id) === at)
     .slice(0, itemsShown);
   const more = violations.length - shown.length;
   return [
-    ...shown.map((violation) => [
-      style(wrapped(formatViolation(violation), '  '), 'bold'),
-      ...violation.details.map((line) => wrapped(line.message, '    ')),
-      ...(violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : []),
-    ]),
+    ...shown.slice(1).map((violation) => formatViolationSection(violation, undefined, style)),
     ...(more > 0 ? [[`  and ${plural(more, 'more violation')}; see the report`]] : []),
+    // The root cause comes last, next to the verdict, because that part stays on the screen.
+    ...shown.slice(0, 1).map((violation) => formatViolationSection(violation, explanation, style)),
+  ];
+}
+
+/** Formats a violation with its details, followed by its explanation or else its time. */
+export function formatViolationSection(violation: Violation, explanation: Explanation | undefined, style: Style): string[] {
+  // An assertion's message has several lines. The bar keeps them from passing for lines of detcd's own.
+  const [message = '', ...more] = violation.message.trimEnd().split('\n');
+  const time = violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : [];
+  return [
+    style(wrapped(formatViolation({ ...violation, message }), '  '), 'bold'),
+    ...more.map((line) => `    | ${printable(line)}`.trimEnd()),
+    ...detailsBesides(violation, explanation).map((line) => wrapped(line, '    ')),
+    ...(explanation === undefined ? time : ['', ...formatExplanation(explanation).map((line) => `  ${line}`)]),
   ];
 }
 

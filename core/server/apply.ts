@@ -83,7 +83,7 @@ export interface ApplierHost {
    */
   v2MayExpire: boolean;
   readonly observer: MemberObserver | null;
-  readonly leaseClock: { onRevoked(lease: LeaseId): void };
+  readonly leaseClock: { onRevoked(lease: LeaseId): void; isRevoking(lease: LeaseId): boolean };
   /** Raises the NOSPACE alarm after a put or lease grant that exceeds the quota was applied. */
   readonly requests: { raiseNoSpace(): void };
   /** Called with the result of an entry that a request on this member was waiting for. */
@@ -294,6 +294,10 @@ export class Applier {
     const refuses = !fits && state.bugs.has('quota-refuses-at-apply');
     const skips = waiter === undefined && state.bugs.has('txn-reads-skipped');
     const done = skips && request.kind === 'txn' ? withoutReads(request) : request;
+    if (request.kind === 'lease_revoke' && host.leaseClock.isRevoking(request.lease_revoke.ID)) {
+      const lease = state.lessor.lookup(request.lease_revoke.ID);
+      if (lease !== undefined) host.observer?.onLeaseExpired?.(lease.id, [...lease.keys]);
+    }
     let response = refuses ? errors.noSpace : applyV3(state, header, done, at);
     if (request.kind === 'lease_revoke') host.leaseClock.onRevoked(request.lease_revoke.ID);
     if (!fits && (refuses || response.kind !== 'error')) {

@@ -271,6 +271,11 @@ export class LeaseClock {
     }
   }
 
+  /** Whether this member has proposed to revoke the lease, because it expired. */
+  isRevoking(ID: LeaseId): boolean {
+    return this.inFlight.has(ID);
+  }
+
   onRevoked(ID: LeaseId): void {
     const isOver = this.inFlight.delete(ID);
     this.waiting.delete(ID);

@@ -1,6 +1,8 @@
 import type { ConfState, Entry } from '../raft/entry.ts';
 import type { Configuration } from '../raft/membership.ts';
 import type { ClusterMember } from './state.ts';
+import type { ByteString } from '../base/bytes.ts';
+import type { LeaseId } from '../store/mvcc/revision.ts';
 
 /**
  * Synchronous callbacks for what a member does, used by traces and invariant checkers. The member's behaviour
@@ -28,6 +30,8 @@ export interface MemberObserver {
    * and false after a snapshot was installed.
    */
   onMembers?(members: readonly ClusterMember[], index: number, isChange: boolean): void;
+  /** The member that found a lease expired is about to apply its revocation, which deletes these keys. */
+  onLeaseExpired?(lease: LeaseId, keys: readonly ByteString[]): void;
   /** The member has finished booting. */
   onRecovered(facts: RecoveryFacts): void;
   /** The member stopped permanently, for example after a disk error. */

@@ -6,10 +6,13 @@ import { printable } from '../../core/base/bytes.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation, MessageFate, MessageStep, SourceExcerpt, Step } from '../trace/explanation.ts';
 import { plural } from './format.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import type { Violation } from '../trace/violation.ts';
+import { abridge } from '../explain/action.ts';
 
 const nameOf = ({ columns }: Explanation, column: number): string => columns[column]?.name ?? '';
 const noteOf = ({ note }: MessageFate): string => (note === undefined ? '' : ` [${note.message}]`);
-const firstLine = (text: string): string => text.split('\n', 1)[0] ?? '';
+const oneLine = (text: string): string => abridge(text, 120);
 const placeOf = ({ file, line }: SourceExcerpt): string => `${file}:${line}`;
 
 function describeFault(step: Extract<Step, { kind: 'fault' }>): string {
@@ -19,7 +22,7 @@ function describeFault(step: Extract<Step, { kind: 'fault' }>): string {
 /** Returns who acts in a step, and what happens. */
 function describeStep(explanation: Explanation, step: Step): [actor: string, what: string] {
   if (step.kind === 'fault') return ['FAULT', describeFault(step)];
-  if (step.kind === 'violation') return ['VIOLATION', firstLine(step.label.message)];
+  if (step.kind === 'violation') return ['VIOLATION', oneLine(step.label.message)];
   if (step.kind !== 'message')
     return [nameOf(explanation, step.column), (step.kind === 'log' ? 'logs ' : '') + step.label.message];
   const { from, to, label, fate, reply } = step;
@@ -49,6 +52,14 @@ function describeComparison({ passing, faults, window }: Explanation): string[] 
     ...(difference === undefined ? [] : [`First difference: ${difference}.`]),
     ...(window === undefined ? [] : [window.label.message]),
   ];
+}
+
+/** Returns a violation's details, without the log lines that its explanation shows as steps. */
+export function detailsBesides({ details }: Violation, explanation: Explanation | undefined): string[] {
+  const isShown = ({ messageId, fields }: StructuredMessage): boolean =>
+    messageId === 'scenario/log-line' &&
+    explanation?.steps.some(({ isEvidence, atNs }) => isEvidence === true && atNs === fields['atNs']) === true;
+  return details.filter((detail) => !isShown(detail)).map(({ message }) => message);
 }
 
 /** Formats the steps, one per line, followed by the comparison. It leaves the headline to the caller. */
@@ -121,7 +132,7 @@ function mermaidLines(step: Step, columnCount: number): string[] {
   const marked =
     step.kind === 'fault'
       ? note(step.columns, `FAULT ${describeFault(step)}`)
-      : note(step.column === undefined ? [] : [step.column], `VIOLATION ${firstLine(step.label.message)}`);
+      : note(step.column === undefined ? [] : [step.column], `VIOLATION ${oneLine(step.label.message)}`);
   return [`rect rgba(${step.kind === 'fault' ? '255, 170, 0' : '255, 0, 0'}, 0.2)`, marked, 'end'];
 }
 

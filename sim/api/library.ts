@@ -31,6 +31,9 @@ import {
 } from './run_request.ts';
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';
+import { explained, explainedShrunk } from './explained_run.ts';
+import { formatExplanation, formatMarkdown } from './explanation_text.ts';
+import type { Explanation } from '../trace/explanation.ts';
 
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
@@ -96,10 +99,25 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
+   * Explains the first violation, which takes up to 12 replays. Credentials are redacted. Returns null if the run
+   * has no violation or does not replay exactly.
+   */
+  explain(): RunExplanation | null;
+  /**
    * Writes `trace.detcd` and `report.html` into `folder`, creating it if needed. Throws UsageError if that
    * fails.
    */
   save(folder: string): WrittenFiles;
+}
+
+/** The explanation of a failure, in three formats. */
+export interface RunExplanation {
+  /** The explanation as plain JSON data. */
+  readonly data: Explanation;
+  /** The lines that a failing test prints. */
+  readonly text: string;
+  /** Markdown with a Mermaid sequence diagram, for a pull request or an issue. */
+  readonly markdown: string;
 }
 
 /** The result of `replay`. */
@@ -175,8 +193,10 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
     'shrink() options',
   );
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
-  const { file, after, exhausted, violation } = shrinkRequest(request, { attempts });
-  return resultOf(file, request, { steps: describeShrunkRun(file, after, violation), exhausted });
+  const shrunk = shrinkRequest(request, { attempts });
+  const { file, after, exhausted, violation } = shrunk;
+  const more = { steps: describeShrunkRun(file, after, violation), exhausted };
+  return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
 }
 
 const { test: jestTest, expect: jestExpect } = globalThis as {
@@ -222,13 +242,21 @@ const recordings = new WeakMap<Run, Recording>();
 
 function resultOf<More extends object>(
   file: RunFile,
-  { scenario, source }: ResolvedScenario,
+  request: RunRequest,
   more: More,
+  explainFile = (): RunFile => explained(request, file),
 ): Run & More {
+  const { scenario, source } = request;
   const { verdict, faultSchedule, summary, digest } = file.info;
   const { passed, violations, checks } = verdict;
-  const save = (folder: string): WrittenFiles => writeRunFiles(folder, file);
-  const result = { passed, violations, checks, faultSchedule, summary, digest, save, ...more };
+  let saved: RunFile | undefined;
+  const complete = (): RunFile => (saved ??= explainFile());
+  const save = (folder: string): WrittenFiles => writeRunFiles(folder, complete());
+  const explain = (): RunExplanation | null => {
+    const { explanation: data } = complete().info;
+    return data === undefined ? null : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
+  };
+  const result = { passed, violations, checks, faultSchedule, summary, digest, explain, save, ...more };
   recordings.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },

@@ -18,6 +18,7 @@ import { failureReason } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
+import { redactRun } from '../trace/redact.ts';
 
 const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';
@@ -30,11 +31,16 @@ const ownerFileName = '.owner';
   readonly report: string | null;
 }
 
+/** Redacts a run's credentials, unless DETCD_REDACT is 0. */
+export function withoutCredentials(file: RunFile): RunFile {
+  return process.env['DETCD_REDACT'] === '0' ? file : redactRun(file);
+}
+
 /** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */
 export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
   try {
     mkdirSync(directory, { recursive: true });
-    const bytes = gzipSync(encodeRunFile(file), { level: 6 });
+    const bytes = gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
     const trace = join(directory, traceFileName);
     writeFileSync(trace, bytes);
     const page = reportPage(bytes);

@@ -8,13 +8,11 @@ import { printOut } from '../../core/serve/host/printing.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
 import { messageOfError } from '../base/message.ts';
-import { isAnnotation } from '../faults/schedule.ts';
 import { inconclusiveReasons } from '../run/earned_pass.ts';
 import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { shrink, ShrinkError } from '../search/shrink.ts';
-import { describeControlRun, describeShrunkRun } from '../search/shrunk_steps.ts';
 import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
@@ -40,6 +38,8 @@ import { loadScenario } from './scenario_file.ts';
 import { recordOutcome, type TestOutcome } from './suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
+import { describeShrinking, explained, explainedShrunk } from './explained_run.ts';
+import { detailsBesides, formatExplanation } from './explanation_text.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
@@ -241,7 +241,7 @@ export async function runSimTest(
       const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
       const directory = problem === null ? directoryFor(testPath, name, seed) : '';
       const [headline, ...details] =
-        problem === null ? explainFailure(request, file, options, directory) : problem;
+        problem === null ? explainFailure(request, file, options, fullName, directory) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
       if (request.faultSchedule !== undefined)
         lines.push(
@@ -339,6 +339,7 @@ function explainFailure(
   request: RunRequest,
   file: RunFile,
   { shrinkAttempts = 50 }: SimTestOptions,
+  test: string,
   directory: string,
 ): string[] {
   const {
@@ -352,40 +353,32 @@ function explainFailure(
       writeTimeline(file, directory),
     ];
   }
-  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkAttempts);
-  // The message describes the run that the timeline shows.
-  const { id, message, location, details } = shrunk.file.info.verdict.violations[0] ?? violation;
+  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkAttempts, test);
+  // The message describes the run that the report shows.
+  const { explanation, verdict } = shrunk.file.info;
+  const shown = verdict.violations[0] ?? violation;
+  const { id, message, location } = shown;
   return [
     `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
-    ...details.map((detail) => detail.message),
+    ...detailsBesides(shown, explanation),
     '',
+    ...(explanation === undefined ? [] : formatExplanation(explanation)),
     ...shrunk.lines,
     writeTimeline(shrunk.file, directory),
   ];
 }
 
-const stepsShownMax = 40;
-
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
   attempts: number,
+  test: string,
 ): { file: RunFile; lines: string[] } {
   try {
     const shrunk = shrink(request, { attempts });
-    const { file, before, after, exhausted, violation } = shrunk;
-    const [had = 0, needs = 0] = [before, after].map(
-      ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
-    );
-    const steps = describeShrunkRun(file, after, violation);
-    const omitted = steps.splice(stepsShownMax).length;
-    if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
-    const lines = [
-      ...(needs === 0 ? [] : [`Shrunk to ${needs} of ${plural(had, 'fault')}:`]),
-      ...steps.map((step) => `  ${step}`),
-      describeControlRun(shrunk),
-    ];
-    if (!exhausted)
+    const file = explainedShrunk(request, shrunk, { test });
+    const lines = describeShrinking(file.info, shrunk);
+    if (!shrunk.exhausted)
       lines.push(
         `Shrinking stopped after ${plural(attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
       );
@@ -393,7 +386,7 @@ function shrinkFailure(
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
-    return { file: original, lines: [`It could not be shrunk: ${error.message}`] };
+    return { file: explained(request, original, { test }), lines: [`It could not be shrunk: ${error.message}`] };
   }
 }
 

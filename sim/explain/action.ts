@@ -20,6 +20,8 @@ export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
 export interface Leg extends Moment {
   readonly label: string;
   readonly payload?: Payload;
+  /** The line that sent it. */
+  readonly source?: SourceLine | undefined;
   /** When the receiving process got it. Absent if it never did. */
   readonly arrival?: Moment | undefined;
   /** The trace events with which the receiving process was given it, or parts of it. */

@@ -12,6 +12,7 @@ import { isRepair } from '../search/recovery.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ExplainedFault } from '../trace/explanation.ts';
 import { eventsOfKind } from '../trace/trace.ts';
+import { describeTrigger } from '../faults/trigger.ts';
 
 /** A fault with its repair. */
 export interface Episode extends ExplainedFault {
@@ -70,14 +71,20 @@ export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: Com
   });
 }
 
+/** Counts the episodes of a fault schedule. */
+export function countEpisodes(schedule: readonly ScheduledFault[], registry: FaultRegistry, scenario: CompleteScenario): number {
+  const faults = schedule.filter((entry) => !isAnnotation(entry) && !isRepair(entry, registry, scenario));
+  return faults.filter(({ atNs, kind }, at) => atNs !== faults[at - 1]?.atNs || kind !== faults[at - 1]?.kind).length;
+}
+
 function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenario: CompleteScenario) {
   const entries = info.faultSchedule.filter((entry) => !isAnnotation(entry));
   const clients = info.lanes.filter(({ kind }) => kind === 'client');
-  let next = 0;
   return eventsOfKind(trace, 'fault').map((event): Injection => {
     const atNs = trace.timesNs[event] as number;
     const action = JSON.parse(trace.text(event, 0)) as FaultAction;
-    const isScheduled = entries[next]?.atNs === atNs && entries[next]?.kind === action.kind;
+    // A fault that waits for the end of a turn may be traced after one that was recorded later.
+    const at = entries.findIndex((entry) => entry.atNs === atNs && entry.kind === action.kind);
     const references = referencesIn(registry.find(action)?.fields ?? {}, action).map(
       ({ name, target, number }) => ({ name, lane: target === 'client' ? (clients[number - 1]?.id ?? 0) : number }),
     );
@@ -86,7 +93,7 @@ function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenari
       event,
       atNs,
       action,
-      entry: isScheduled ? entries[next++] : undefined,
+      entry: at < 0 ? undefined : entries.splice(at, 1)[0],
       isRepair: isRepair({ ...action, atNs }, registry, scenario),
       lanes: references.map(({ lane }) => lane),
       sides: names.map((field) => references.filter(({ name }) => name === field).map(({ lane }) => lane)),
@@ -102,8 +109,18 @@ function endsFault(later: Injection, start: Injection, registry: FaultRegistry):
 }
 
 function labelOf({ info }: RunFile, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
-  const [first, second, ...others] = group as [Injection, ...Injection[]];
+  const [first, second] = group as [Injection, ...Injection[]];
   if (second === undefined) return registry.describe(first.action, info);
+  const [fault, trigger] = [groupLabel(info, registry, group), first.entry?.trigger];
+  if (trigger === undefined) return fault;
+  return msg('fault/triggered', '{fault}, {trigger}', {
+    fault,
+    trigger: describeTrigger(trigger, (lane) => info.lanes[lane]?.name ?? ''),
+  });
+}
+
+function groupLabel(info: RunFile['info'], registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
+  const [first, second, ...others] = group as [Injection, Injection, ...Injection[]];
   const isTwoWay = others.length === 0 && first.sides.join('|') === second.sides.toReversed().join('|');
   if (!isTwoWay || first.action.kind !== 'partition' || first.action.only !== undefined)
     return registry.flag(
@@ -123,7 +140,10 @@ export function withoutEpisode(schedule: readonly ScheduledFault[], episode: Epi
   return schedule.filter((entry) => !episode.entries.includes(entry));
 }
 
-/** Returns the schedule with the episode moved by `byNs`. A repair that also ends another fault stays. */
+/**
+ * Returns the schedule with the episode moved by `byNs`. A triggered fault loses its trigger, so that it lands at
+ * that very time. A repair that also ends another fault stays.
+ */
 export function withEpisodeMoved(
   schedule: readonly ScheduledFault[],
   episode: Episode,
@@ -133,6 +153,9 @@ export function withEpisodeMoved(
   const shared = episodes.flatMap((other) => (other === episode ? [] : other.repairs));
   const moved = [...episode.entries, ...episode.repairs.filter((entry) => !shared.includes(entry))];
   return schedule
-    .map((entry) => (moved.includes(entry) ? { ...entry, atNs: entry.atNs + byNs } : entry))
+    .map((entry) => {
+      const { atNs, trigger: _, ...action } = entry;
+      return moved.includes(entry) ? { ...action, atNs: atNs + byNs } : entry;
+    })
     .sort((a, b) => a.atNs - b.atNs);
 }

@@ -131,10 +131,16 @@ const headerOf = (headers: HeaderList | undefined, name: string): string | undef
   headers?.find(([each]) => each === name)?.[1];
 
 function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
-  const { recorder } = capture;
+  const { recorder, trace } = capture;
   const callsByPort = groupBy(
     recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0)),
     ({ lane, facts }) => `${lane}:${facts.port}`,
+  );
+  // A script's HTTP request is an operation, whose end only the trace has.
+  const timeouts = new Map(
+    eventsOfKind(trace, 'return')
+      .filter((event) => statusNames[trace.arg(event, 1)] === 'unknown')
+      .map((event) => [trace.causes[event] as number, { ...momentOf(trace, event), text: 'no response' }]),
   );
   const decoded = new Set<ByteStream>();
   const sent = new Set<RecordedCall>();
@@ -159,15 +165,14 @@ function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
         exchange.response &&
         legOf(obstacles, server, exchange.response, response, ask ? responseLabelMax : requestLabelMax);
       return ask === undefined
-        ? messageOf(capture, server, answer as WireLeg, undefined, undefined)
-        : messageOf(capture, client, ask, answer, isFirst ? call : undefined);
+        ? messageOf(capture, timeouts, server, answer as Leg, undefined, undefined)
+        : messageOf(capture, timeouts, client, ask, answer, isFirst ? call : undefined);
     });
   });
   return [...messages, ...recorder.calls.filter((call) => !sent.has(call)).flatMap(unsent(capture))];
 }
 
 type Description = Payload & { readonly label: string };
-type WireLeg = Leg & Pick<Transfer, 'source'>;
 
 /** Describes the request and the response of an exchange. */
 function describeExchange(
@@ -220,7 +225,7 @@ function legOf(
   { start, end, marks }: WireMessage,
   { label, ...payload }: Description,
   labelMax: number,
-): WireLeg {
+): Leg {
   const first = transferAt(writes, start + 1) as Transfer;
   const arrival = transferAt(reads, end);
   return {
@@ -234,17 +239,17 @@ function legOf(
 }
 
 function messageOf(
-  capture: Capture,
+  { trace }: Capture,
+  timeouts: ReadonlyMap<number, MessageAction['failure']>,
   { from, to }: ByteStream,
-  request: WireLeg,
+  request: Leg,
   response: Leg | undefined,
   call: RecordedCall | undefined,
 ): MessageAction {
-  const { trace } = capture;
   const { atNs, order, cause } = call ?? request;
   const next = Math.floor(request.order) + 1;
   const send = trace.kinds[next] === Kind.send && trace.lanes[next] === from.machine ? next : next - 1;
-  const failure = call && failureOf(call);
+  const failure = call && (failureOf(call) ?? timeouts.get(call.event));
   const wasAnswered = (response?.arrival?.order ?? Infinity) < (failure?.order ?? 0);
   return {
     kind: 'message',
@@ -324,7 +329,7 @@ function compact(text: string): string {
 
 // --- Client operations
 
-/** The JSON of an `invoke`, a `return` or a `watched` event. */
+/** The JSON of an `invoke` or a `return` event. */
 type EventJson = Readonly<Record<string, unknown>>;
 
 function describeInvocation({ description, kind, key, value, expected }: EventJson): string {
@@ -334,10 +339,11 @@ function describeInvocation({ description, kind, key, value, expected }: EventJs
   return `${kind as string} ${key as string}${written}${condition}`;
 }
 
-function describeResult(json: EventJson, status: string): string {
-  const { description, message, error, value, ...rest } = json;
-  const text = [description, message, error].find((each) => typeof each === 'string' && each !== '');
-  if (typeof text === 'string') return compact(text);
+/** The text of a `return` is JSON, or else the message of an error. */
+function describeResult(text: string, status: string): string {
+  if (!text.startsWith('{"') && text !== '{}') return status === 'ok' ? text.replace(/^null$/, 'absent') : text;
+  const { description, value, ...rest } = JSON.parse(text) as EventJson;
+  if (typeof description === 'string') return description === 'unknown' ? 'no response in time' : compact(description);
   if (value !== undefined) return value === null ? 'absent' : dataText(value);
   return Object.keys(rest).length === 0 ? status : `${status} ${compact(dataText(rest))}`;
 }
@@ -349,14 +355,13 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
   const legEvents = legKinds.flatMap((kind) => eventsOfKind(trace, kind));
   const byOperation = groupBy(legEvents, (event) => trace.arg(event, 1));
   const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.arg(event, 0), event]));
-  const jsonOf = (event: number): EventJson => JSON.parse(trace.text(event, 3) || '{}') as EventJson;
   return eventsOfKind(trace, 'invoke').flatMap((invoke): Action | [] => {
     if (carried.has(invoke)) return [];
     const [operation, lane] = [trace.arg(invoke, 0), trace.lanes[invoke] as number];
     const [events = [], returned] = [byOperation.get(operation), returns.get(operation)];
     const status = returned === undefined ? undefined : statusNames[trace.arg(returned, 1)];
-    const text = describeInvocation(jsonOf(invoke));
-    const result = returned === undefined ? '' : describeResult(jsonOf(returned), status ?? '');
+    const text = describeInvocation(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as EventJson);
+    const result = returned === undefined ? '' : describeResult(trace.text(returned, argument('return', 'text')), status ?? '');
     const ofKind = (kind: number): number[] => events.filter((event) => trace.kinds[event] === kind);
     const endOf = (send: number): number | undefined =>
       events.find((event) => trace.causes[event] === send && trace.lanes[event] === trace.arg(send, 0));

@@ -10,7 +10,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
-import { parseLogLine } from '../run/log_formats.ts';
+import { parseLogLine } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/logs.ts';
 import { argument, diskErrorNames, Kind, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
@@ -53,6 +53,7 @@ export class RunActions {
     ]
       .filter(isShown)
       .sort((a, b) => a.order - b.order);
+    const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]));
     for (const action of this.all) {
       const add = (lane: number, event: number, order: number): void => {
         const key = `${lane}:${event}`;
@@ -62,7 +63,7 @@ export class RunActions {
         for (const event of action.request.deliveries) add(action.to, event, action.order);
         for (const event of action.response?.deliveries ?? []) add(action.lane, event, action.order);
       }
-      for (const event of action.events)
+      for (const event of new Set([...action.events, returns.get(action.events[0]) ?? -1]))
         if (inputKinds.has(trace.kinds[event] as number)) add(action.lane, event, action.order);
     }
   }

@@ -43,7 +43,7 @@ export interface SelectionInput {
 }
 
 /** The rows for actions and faults. With the violation, they fit one screen. */
-const rowsMax = 14;
+export const rowsMax = 13;
 const faultsMax = 4;
 const evidenceMax = 5;
 /** A value that more actions mention does not identify anything. */

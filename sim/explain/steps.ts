@@ -8,12 +8,15 @@ import type { ExplanationColumn, MessageFate, SourceExcerpt, Step } from '../tra
 import type { SourceLine } from '../trace/violation.ts';
 import { abridge, type Action, type Capture, type Leg, type MessageAction } from './action.ts';
 import type { Episode } from './faults.ts';
+import { rowsMax } from './select.ts';
 
 /** A step with its place among the trace's events, and the action that it shows. */
 export interface PlacedStep {
   readonly step: Step;
   readonly order: number;
   readonly action?: Action;
+  /** Whether it is a response that simply arrived, which can be left out if rows are short. */
+  readonly isRoutine?: boolean;
 }
 
 /** The columns of a diagram. */
@@ -93,7 +96,11 @@ export function layOut(
       ? messageSteps(layout, action, starts)
       : localStep(layout, action),
   );
-  return [...steps, ...faults].sort((a, b) => a.order - b.order);
+  const rows = [...steps, ...faults].sort((a, b) => a.order - b.order);
+  const lastStart = Math.max(...starts);
+  const isShown = ({ isRoutine = false, order }: PlacedStep): boolean =>
+    !isRoutine || (rows.length <= rowsMax && order < lastStart);
+  return rows.filter(isShown);
 }
 
 function baseOf({ evidence, excerptOf }: Layout, action: Action) {
@@ -140,8 +147,13 @@ function messageSteps(layout: Layout, action: MessageAction, starts: readonly nu
     (starts.some((other) => other > order && other < response.order) || (failure?.order ?? Infinity) < response.order);
   const first = { ...base, from, to, label: verbatim(request.label), fate: fateOf(request, endNs) };
   const steps: PlacedStep[] = [{ order, action, step: { ...first, ...(reply && !isApart && { reply }) } }];
-  if (reply !== undefined && isApart)
-    steps.push({ order: response.order, action, step: { ...base, ...reply, from: to, to: from, atNs: response.atNs } });
+  if (reply !== undefined && isApart) {
+    const { source: _, ...rest } = base;
+    const source = response.source && { source: layout.excerptOf(response.source) };
+    const step = { ...rest, ...source, ...reply, from: to, to: from, atNs: response.atNs };
+    const isRoutine = reply.fate.status === 'delivered' && failure === undefined && !layout.evidence.has(action);
+    steps.push({ order: response.order, action, step, isRoutine });
+  }
   if (failure !== undefined && failure.atNs <= endNs) {
     const label = outcomeLabel(request.label.replace(/ [{[].*/, ''), failure.text);
     const step = { kind: 'operation' as const, ...baseOf(layout, action), column: from, atNs: failure.atNs, label };

@@ -109,6 +109,7 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
 
 const clockThaw = fault('clockThaw', { member: aMachine })({
   does: 'resumes a frozen clock from the time at which it froze',
+  ends: ['clockFreeze'],
   permits: (world, action) => world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: false }),
   restoresMachine: ({ number, clock }) => (clock.frozen ? [{ kind: 'clockThaw', member: number }] : []),

@@ -337,6 +337,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
 
 const diskRelease = fault('diskRelease', { member: aMachine })({
   does: 'ends a stall: the pending syncs complete in order',
+  ends: ['diskStall'],
   permits: (world, action) => world.machine(action.member).disk.stalled,
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {

@@ -109,6 +109,12 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   repairs?(action: Action): boolean;
   /**
+   * The other kinds of fault that this one ends, on the machines or links that it names.
+   *
+   * @internal
+   */
+  readonly ends?: readonly string[];
+  /**
    * Returns simpler versions of an injection for the shrinker to try, simplest first. Shrinking must
    * terminate, so no candidate may lead back to `action`.
    *

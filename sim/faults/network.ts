@@ -326,6 +326,7 @@ const letThrough = fault('letThrough', {
 
 const release = fault('release', { from: endpointList, to: endpointList })({
   does: 'ends partitions and holds on the given links, and delivers the held messages',
+  ends: ['partition', 'hold'],
   apply: (world, action) => eachLink(action, (from, to) => releaseAll(world.network.heal(from, to))),
   describe: (action, nameOf) =>
     msg('fault/release', 'heal the links {links}', { links: describeLinks(action, nameOf) }),
@@ -346,6 +347,7 @@ const heal = fault(
   {},
 )({
   does: 'ends partitions and holds on all links, and delivers the held messages',
+  ends: ['partition', 'hold'],
   apply(world) {
     for (const [from, to] of world.network.disturbed()) releaseAll(world.network.heal(from, to));
   },

@@ -38,6 +38,7 @@ export function runningOf(target: MenuTarget): number {
 
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
   does: 'power loss: the process ends at once, and `mode` decides which unsynced writes survive. `keep` makes them all durable, unlike SIGKILL (`kill`). With `closes`, peers see the connections close',
+  ends: ['pause'],
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     const { disk, isUp, booting } = machine;
@@ -92,6 +93,7 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
 
 const restart = fault('restart', { member: aMachine })({
   does: 'starts the process 20 ms later, from the contents of its disk',
+  ends: ['crash', 'kill', 'stop'],
   /**
    * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
    * wiped disk, or on a page cache that still serves data from a failed sync.
@@ -150,6 +152,7 @@ const pause = fault('pause', { member: aMachine })({
 
 const resume = fault('resume', { member: aMachine })({
   does: 'resumes the process, which handles the queued events in order',
+  ends: ['pause'],
   waitsForTurn: true,
   apply(world, action, cause) {
     const machine = world.machine(action.member);
@@ -173,6 +176,7 @@ const resume = fault('resume', { member: aMachine })({
 
 const stop = fault('stop', { member: aMachine })({
   does: 'SIGTERM: the process exits after syncing everything (trace event `stopped`)',
+  ends: ['pause'],
   waitsForTurn: true,
   permits: (world, action) => world.machine(action.member).acceptsSignals,
   apply: (world, action, cause) => world.machine(action.member).terminate(cause),
@@ -196,6 +200,7 @@ const stop = fault('stop', { member: aMachine })({
 
 const kill = fault('kill', { member: aMachine })({
   does: 'SIGKILL: unsynced writes stay in the page cache',
+  ends: ['pause'],
   permits: (world, action) => world.machine(action.member).acceptsSignals,
   apply: (world, action, cause) => world.machine(action.member).kill(cause),
   describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: nameOf(action.member) }),

@@ -333,7 +333,8 @@ export class ScriptClients implements ClientPool<Client> {
         return perform({ kind: 'operation', input, options, send });
       },
       sleep,
-      note: (topic, data) => world.addClientNote(number, topic, copyData(data, 'a note')),
+      note: (topic, data) =>
+        world.addClientNote(number, topic, copyData(data, 'a note'), this.machines[number - 1]?.cause),
     };
   }
 
@@ -436,7 +437,8 @@ export class ScriptClients implements ClientPool<Client> {
         counts.operations[outcome.status]++;
         const failure = reason === undefined ? result.status : `${result.status}: ${reason}`;
         const description = result.status === 'ok' ? dataText(result.response) : failure;
-        trace.add(
+        // What the script does next follows from this outcome.
+        host.machine.cause = trace.add(
           Kind.return,
           lane,
           event,

@@ -62,6 +62,7 @@ export function sendMessage(
   const bytes = bytesIn(message);
   const sent = trace.begin(Kind.send, from, cause);
   for (const value of [to, type, 0, 0, 0, 0, 0, 0, 0, bytes]) trace.argument(value);
+  world.recorder?.datagrams.set(sent, message);
   if (description !== undefined)
     trace.add(Kind.log, from, sent, logLevelNames.indexOf('debug'), trace.string(description));
   counts.sent++;

@@ -51,6 +51,8 @@ export function sendHttp(
     '',
     body,
   ];
+  const { machine, world } = host;
+  const call = world.recorder?.beginCall(machine, machine.cause);
   let isConnected = false;
   let received = '';
   const socket = host.tcp.connect(
@@ -68,6 +70,7 @@ export function sendHttp(
       onError: () => then(isConnected ? 'unknown' : 'refused'),
     },
   );
+  if (call !== undefined) world.recorder?.addFacts(machine, call, { port: socket.local.port });
   return () => socket.close();
 }
 

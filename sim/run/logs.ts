@@ -69,6 +69,12 @@ export class Logs {
     return this.lines[this.entries.findIndex((entry) => entry.record === record)];
   }
 
+  /** Returns the trace events of a topic's lines. */
+  eventsOf(topic: string): number[] {
+    const found = new Set(this.find(topic));
+    return this.lines.filter((_, at) => found.has(this.entryAt(at).record)).map(({ event }) => event);
+  }
+
   /** The topics that were read, with their numbers of lines. */
   get topicsRead(): { readonly topic: string; readonly count: number }[] {
     return [...this.topics].map(([topic, { found }]) => ({ topic, count: found.length }));

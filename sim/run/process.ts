@@ -26,6 +26,7 @@ import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
 import { tcpOf } from './tcp_bridge.ts';
 import { type World, WorldEvent } from './world.ts';
+import { tapSockets } from './tcp_tap.ts';
 
 /**
  * Executes one kind of code as a process.
@@ -159,6 +160,7 @@ export class ProcessHost {
     this.onExit = onExit;
     this.onEnd(() => (this.hasEnded = true));
     this.tcp = new TcpSockets(tcpOf(world), this);
+    if (world.recorder !== null) tapSockets(this.tcp, machine, world.recorder);
     this.files = new FileSystem(this);
   }
 
@@ -204,7 +206,7 @@ export class ProcessHost {
     throw new ProcessEnded('the process has ended');
   }
 
-  /** Calls back after a delay on the machine's clock. */
+  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
   setTimer(delayNs: number, callback: () => unknown): void {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
@@ -212,8 +214,9 @@ export class ProcessHost {
       throw new ProgramError(
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
+    const { cause } = this.machine;
     this.machine.clock.armTimer(
-      this.token(() => callback()),
+      this.machine.registerCallback(() => this.enter(cause, callback)),
       Math.round(delayNs),
     );
   }

@@ -20,9 +20,17 @@ import type { World } from './world.ts';
 
 const modelStepsMax = 5_000_000;
 
+/** Calls a property's function. If it fails, a recorder keeps what it read. */
+function evaluateProperty({ logs, recorder }: World, id: string, call: () => unknown): ReturnType<typeof evaluate> {
+  if (recorder !== null) recorder.reads = [];
+  const result = evaluate(call, logs);
+  if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
+  return result;
+}
+
 /** Returns the first failure of a property's function, counting those in the reports that it returns. */
-function firstFailure(world: World, call: () => unknown): Failure | undefined {
-  const { failures, reports } = evaluate(call, world.logs);
+function firstFailure(world: World, id: string, call: () => unknown): Failure | undefined {
+  const { failures, reports } = evaluateProperty(world, id, call);
   return failures[0] ?? reports.flatMap(({ violations }) => violations)[0];
 }
 
@@ -32,7 +40,7 @@ export function watchInvariant(world: World, invariant: Invariant): void {
   let failure: Failure | undefined;
   world.observe(() => {
     if (failure !== undefined) return;
-    failure = firstFailure(world, () => invariant.check());
+    failure = firstFailure(world, invariant.id, () => invariant.check());
     if (failure === undefined) return;
     world.report(invariant, failure);
     world.endFaultsEarly();
@@ -63,7 +71,7 @@ export function watchLiveness(
       guarantee: 'It holds before its deadline, once the faults are healed.',
     };
     const poll = (): Failure | undefined => {
-      const failure = pending.has(name) ? firstFailure(world, () => asFinding(holds(state))) : undefined;
+      const failure = pending.has(name) ? firstFailure(world, property.id, () => asFinding(holds(state))) : undefined;
       if (failure === undefined) pending.delete(name);
       return failure;
     };
@@ -133,7 +141,7 @@ export function checkFinalState(
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
   const { trace, logs } = world;
-  const { failures, reports } = evaluate(() => check(state), logs);
+  const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
   if (failures.length > 0 || reports.length === 0) {
     const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
     reports.push({

@@ -55,12 +55,15 @@ import { type CheckReport, instanceSchema, type RunParameters, type ServiceInsta
 import { WorkloadPhases } from './workload_phases.ts';
 import { programScript, type WorkloadRuntime } from './workload_program.ts';
 import { World } from './world.ts';
+import { Recorder } from './recorder.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
   readonly scenario: CompleteScenario;
   /** A fault schedule to apply instead of running the nemesis. */
   readonly faultSchedule?: readonly ScheduledFault[];
+  /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
+  readonly capture?: 'sources' | 'messages';
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -145,6 +148,7 @@ export class Run {
     checkRequest(request, primary);
     const worldSeed = worldSeedOf(request);
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
+    if (request.capture !== undefined) world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
     this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;
@@ -563,7 +567,10 @@ export class Run {
       notes: world.notes,
       exits: world.exits,
       clients: options.clients,
-      logs: (topic) => world.logs.find(topic),
+      logs(topic = '') {
+        world.recorder?.reads.push({ topic });
+        return world.logs.find(topic);
+      },
       file: (machine, path) => readFile(world, machine, path),
       get nowMs() {
         return world.scheduler.nowNs / nsPerMs;
@@ -611,7 +618,7 @@ function checkRequest(
     throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);
 }
 
-function readFile({ dns, endpoints, lanes }: World, name: string, path: string): string | null {
+function readFile({ dns, endpoints, lanes, recorder }: World, name: string, path: string): string | null {
   const [number = 0, ...others] = dns.resolve(name);
   const machine = endpoints[number];
   if (!(machine instanceof VirtualMachine) || others.length > 0)
@@ -621,6 +628,7 @@ function readFile({ dns, endpoints, lanes }: World, name: string, path: string):
         .map((lane) => lane.name)
         .join(', ')}.`,
     );
+  recorder?.reads.push({ lane: number, path: path.replace(/^\//, '') });
   const bytes = machine.disk.peek(path.replace(/^\//, ''));
   return bytes === null ? null : toText(fromBytes(bytes));
 }

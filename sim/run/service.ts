@@ -24,6 +24,7 @@ import type { FaultHooks, FaultInjector } from './fault_injector.ts';
 import type { Finding } from './findings.ts';
 import type { Process, ProcessMachine, RestartPolicy, Runtime } from './process.ts';
 import type { MachineGroup, World } from './world.ts';
+import type { StructuredMessage } from '../base/message.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
@@ -54,6 +55,11 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
   readonly numberedFirst?: boolean;
   /** Its machines have roles such as leader and follower, which the viewer draws. */
   readonly hasRoles?: boolean;
+  /**
+   * Whether explanations show all its machines as one column, without their logs, their files and the messages
+   * among them (default false). That suits a service that the program under test merely uses.
+   */
+  readonly collapsed?: boolean;
   /** If it boots last, the workload and the faults start without waiting for it to be ready. */
   readonly faultsDuringBoot?: boolean;
   /** The time that it needs to settle after the workload has ended (default 5,000). */
@@ -134,6 +140,32 @@ export interface CheckReport {
   readonly linearizations?: RunInfo['linearizations'];
 }
 
+/** A message, as an explanation shows it. */
+export interface MessageDescription {
+  /** One short line, such as `put x = 5`. */
+  readonly label: string;
+  /** The content as text (default: none). Credentials in it are redacted if it is JSON. */
+  readonly body?: string;
+}
+
+/** The result of `ServiceInstance.describeCall`. */
+export interface CallDescription {
+  /** The request, if one was given. */
+  readonly request?: MessageDescription;
+  /** The response, if one was given. */
+  readonly response?: MessageDescription;
+}
+
+/**
+ * A trace event with which a service explains its own violation.
+ * @internal
+ */
+export interface ServiceStep {
+  readonly event: number;
+  /** What the event's machine does, without its name. */
+  readonly label: StructuredMessage;
+}
+
 /** A service in one run. */
 export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
   /** What properties and checks read as `services.NAME`. */
@@ -180,6 +212,16 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
    * @internal
    */
   damage?(): Omit<DiskDamage, 'expected'> | null;
+  /**
+   * Describes the gRPC messages of a call to one of its machines, for explanations. `path` names the method, and
+   * the messages are encoded as protobuf. Returns null if it does not know the method.
+   */
+  describeCall?(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null;
+  /**
+   * Returns the events behind a violation of one of its own properties, or null for any other violation.
+   * @internal
+   */
+  explain?(violation: Violation): readonly ServiceStep[] | null;
   /** Adds what it counts itself to the run's summary. */
   summarize?(summary: RunSummary): RunSummary;
   /**
@@ -217,6 +259,8 @@ export const instanceSchema: z.ZodType = z
     checkHistory: syncFunction,
     report: syncFunction,
     damage: syncFunction,
+    describeCall: syncFunction,
+    explain: syncFunction,
     summarize: syncFunction,
     shareWith: syncFunction,
     dispose: syncFunction,

@@ -11,7 +11,7 @@
 import type { RunWarning } from '../trace/run_info.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Kind, customMessageTypes } from '../trace/kinds.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { Trace } from '../trace/trace.ts';
 import {
@@ -35,6 +35,7 @@ import {
 } from '../world/script.ts';
 import { Scheduler } from '../world/time.ts';
 import { type ClientNote, Logs } from './logs.ts';
+import type { Recorder } from './recorder.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -163,6 +164,11 @@ export class World implements Topology {
   readonly unseededWarnings = new Set<string>();
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
+  /**
+   * Set only in a replay that captures detail for an explanation.
+   * @internal
+   */
+  recorder: Recorder | null = null;
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */
@@ -341,7 +347,7 @@ export class World implements Topology {
    * Records a client's `note`.
    * @internal
    */
-  addClientNote(client: number, topic: string, data: unknown): void {
+  addClientNote(client: number, topic: string, data: unknown, cause = -1): void {
     const ns = this.scheduler.nowNs;
     this.notes.push({ client, ns, topic, data });
     const text = `${topic} ${JSON.stringify(data)}`;
@@ -349,8 +355,20 @@ export class World implements Topology {
       machine: `c${client}`,
       atNs: ns,
       text,
-      event: this.addEvent('note', `c${client} ${text}`),
+      event: this.addEvent('note', `c${client} ${text}`, cause),
     });
+  }
+
+  /**
+   * Reports something that a service did and that could explain a failure, such as `lease 7 expired`. `machine`
+   * is a machine's number. The event appears in the failure's explanation, and never changes the run or its
+   * digest.
+   */
+  addServiceEvent(machine: number, description: string | StructuredMessage): void {
+    this.recorder?.addServiceEvent(
+      { number: machine, cause: this.trace.length - 1 },
+      typeof description === 'string' ? verbatim(description) : description,
+    );
   }
 
   /** Marks a coverage goal as reached. */

@@ -41,7 +41,7 @@ export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
 }
 
 /** Builds the request that runs a case, with the scenario and seed of `base`. */
-function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
+export function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };

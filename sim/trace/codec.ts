@@ -159,7 +159,8 @@ export function decodeColumns(
   return { info, columns };
 }
 
-function checkDigest({ digest }: RunInfo, found: string): void {
+function checkDigest(info: RunInfo, found: string): void {
+  const digest = info.redactedDigest ?? info.digest;
   if (found !== digest)
     throw new TraceFormatError(
       msg('trace/wrong-digest', 'expected digest {digest} over its events, found {found}', { digest, found }),

@@ -99,12 +99,12 @@ export interface MessageFate {
   /**
    * - `delivered`: it arrived, and none of it was dropped
    * - `delayed`: it arrived only after a retransmission, or after a fault had held it up
-   * - `lost`: it never arrived
+   * - `lost`: it never arrived, or a fault held it up until after the violation
    */
   readonly status: 'delivered' | 'delayed' | 'lost';
-  /** When it arrived. Absent if it was lost. */
+  /** When it arrived. Absent if it never did. */
   readonly arrivedNs?: number;
-  /** What happened to it, as a phrase: `dropped by a partition`. Absent if it was simply delivered. */
+  /** What happened to it, as a phrase: `never arrives (a partition)`. Absent if it was simply delivered. */
   readonly note?: StructuredMessage;
 }
 

@@ -45,7 +45,7 @@ export function* jsonLines(run: RecordedRun): Generator<string, void> {
   const lanes = info.lanes.map(({ name }) => JSON.stringify(name));
   let piece = '';
   for (let event = 0; event < trace.length; event++) {
-    piece += `${eventLine(trace, lanes, event)}\n`;
+    piece += `${eventLine(trace, lanes, event)}${detailFields(info, event)}}\n`;
     if (event % linesPerPiece !== linesPerPiece - 1) continue;
     yield piece;
     piece = '';
@@ -79,7 +79,16 @@ function eventLine(trace: RecordedEvents, lanes: readonly string[], event: numbe
   line += `,"kind":"${kindSchemas[kind]?.name}","cause":${cause < 0 ? 'null' : cause}`;
   let position = 0;
   for (const [name, write] of writers[kind] ?? []) line += name + write(trace.arg(event, position++), trace);
-  return `${line}}`;
+  return line;
+}
+
+/** Repeats an event's captured detail on its line. Readers take it from the header. */
+function detailFields({ detail }: RunInfo, event: number): string {
+  if (detail?.events[event] === undefined) return '';
+  const { source = -1, request, response } = detail.events[event];
+  const excerpt = detail.sources[source];
+  const json = JSON.stringify({ source: excerpt && `${excerpt.file}:${excerpt.line}`, request, response });
+  return json === '{}' ? '' : `,${json.slice(1, -1)}`;
 }
 
 const textPositions = kindSchemas.map(({ args }) =>
@@ -155,10 +164,11 @@ export class JsonLinesReader {
       throw new TraceFormatError(
         msg('trace/empty', 'expected a header in the first line, found an empty file'),
       );
-    if (trace.digestText !== info.digest)
+    const digest = info.redactedDigest ?? info.digest;
+    if (trace.digestText !== digest)
       throw new TraceFormatError(
         msg('trace/wrong-digest', 'expected digest {digest} over its events, found {found}', {
-          digest: info.digest,
+          digest,
           found: trace.digestText,
         }),
       );

@@ -7,9 +7,10 @@
  *     well-known formats     JSON web tokens and PEM private keys
  *
  * The second also replaces every other occurrence of the longer values that the first has found. A numeric
- * `token` stays, because it is a fencing token. The fault schedule and the options stay, because a replay needs
- * them.
+ * `token` stays, because it is a fencing token. The faults' parameters stay, because a replay needs them.
  */
+import type { ScheduledFault } from '../faults/schedule.ts';
+import type { FaultTrigger } from '../faults/trigger.ts';
 import type { RunFile } from './codec.ts';
 import { Kind, kindSchemas, textArguments } from './kinds.ts';
 import { Trace } from './trace.ts';
@@ -125,9 +126,14 @@ export function redactRun({ info, trace }: RunFile): RunFile {
   const faultTexts = new Set<number>();
   for (let event = 0; event < trace.length; event++)
     if (trace.kinds[event] === Kind.fault) faultTexts.add(trace.arg(event, 0));
+  // A trigger may quote a log line, of which a replay needs only the first word.
+  const redactFault = (fault: ScheduledFault): ScheduledFault =>
+    fault.trigger === undefined ? fault : { ...fault, trigger: redactor.value(fault.trigger) as FaultTrigger };
   const redactAll = () => ({
-    fields: redactor.value(shown) as object,
-    strings: trace.strings.map((text, id) => (faultTexts.has(id) ? text : redactor.text(text))),
+    fields: { ...(redactor.value(shown) as object), faultSchedule: info.faultSchedule.map(redactFault) },
+    strings: trace.strings.map((text, id) =>
+      faultTexts.has(id) ? JSON.stringify(redactFault(JSON.parse(text) as ScheduledFault)) : redactor.text(text),
+    ),
   });
   redactAll();
   redactor.startSecondPass();

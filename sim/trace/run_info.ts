@@ -7,6 +7,7 @@
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
 import type { Activity } from './activity.ts';
+import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
 import { MessageError, type StructuredMessage } from '../base/message.ts';
@@ -63,6 +64,10 @@ export interface RunInfo {
   readonly unscriptedOperations?: readonly number[];
   /** Why the run failed. Absent if it passed, or if it was saved without being explained. */
   readonly explanation?: Explanation;
+  /** The source lines, headers and bodies that were captured for the explanation. */
+  readonly detail?: CapturedDetail;
+  /** The digest of the file's events and strings, if it differs from `digest` because credentials were redacted. */
+  readonly redactedDigest?: string;
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
 }

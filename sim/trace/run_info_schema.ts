@@ -57,6 +57,80 @@ export const loadSchema = arrayOf(
   z.object({ client: count, operations: arrayOf(z.object({ first: count, last: count, atNs: count })) }),
 );
 
+const pairs = arrayOf(z.tuple([text, text]));
+const excerpt = sourceLine.extend({ firstLine: count, lines: arrayOf(text) });
+const payload = z.object({ title: text, headers: pairs.optional(), body: text.optional(), isTruncated: flag.optional() });
+const fate = z.object({
+  status: z.enum(['delivered', 'delayed', 'lost']),
+  arrivedNs: count.optional(),
+  note: message.optional(),
+});
+const stepBase = z.object({
+  atNs: integer,
+  label: message,
+  events: arrayOf(integer),
+  isEvidence: flag.optional(),
+  source: excerpt.optional(),
+});
+const step = z.discriminatedUnion('kind', [
+  stepBase.extend({
+    kind: z.literal('message'),
+    from: count,
+    to: count,
+    fate,
+    reply: z.object({ label: message, fate }).optional(),
+    request: payload.optional(),
+    response: payload.optional(),
+  }),
+  stepBase.extend({
+    kind: z.enum(['log', 'service', 'process', 'file', 'operation']),
+    column: count,
+    text: text.optional(),
+    fields: pairs.optional(),
+  }),
+  stepBase.extend({ kind: z.literal('fault'), fault: count, columns: arrayOf(count), endNs: count.optional() }),
+  stepBase.extend({ kind: z.literal('violation'), column: count.optional() }),
+]);
+
+const explanation = z.object({
+  test: text,
+  seed: name,
+  violation: violationSchema,
+  guarantee: text,
+  faults: arrayOf(z.object({ kind: name, label: message, atNs: count, endNs: count.optional(), event: count })),
+  shrunk: z.object({ faultsBefore: count, isMinimal: flag }).optional(),
+  columns: arrayOf(z.object({ name, lanes: arrayOf(count) })),
+  steps: arrayOf(step),
+  passing: z
+    .object({
+      withoutFault: count,
+      steps: arrayOf(step),
+      rows: arrayOf(z.object({ failing: count.optional(), passing: count.optional(), isSame: flag })),
+      firstDifference: z.object({ row: count, label: message }).optional(),
+    })
+    .optional(),
+  window: z
+    .object({
+      fault: count,
+      fromNs: count,
+      toNs: count,
+      trials: arrayOf(z.object({ atNs: count, fails: flag })),
+      label: message,
+    })
+    .optional(),
+});
+
+const detail = z.object({
+  events: z.record(
+    text,
+    z
+      .object({ source: count, to: count, request: payload, requestFate: fate, response: payload, responseFate: fate })
+      .partial(),
+  ),
+  sources: arrayOf(excerpt),
+  serviceEvents: arrayOf(z.object({ atNs: count, lane: count, event: integer, label: message })),
+});
+
 /**
  * The schema of `RunInfo`. Unknown fields are allowed, because another version of detcd may have written
  * them.
@@ -118,6 +192,9 @@ const runInfo = z.object({
   warnings: z.optional(arrayOf(message.extend({ location: z.optional(sourceLine) }))),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),
+  explanation: explanation.optional(),
+  detail: detail.optional(),
+  redactedDigest: name.optional(),
   digest: name,
 });
 

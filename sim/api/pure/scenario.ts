@@ -44,6 +44,7 @@ const serviceShape = {
   namePrefix: z.string().min(1).optional(),
   numberedFirst: z.boolean().optional(),
   hasRoles: z.boolean().optional(),
+  collapsed: z.boolean().optional(),
   faultsDuringBoot: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),

@@ -194,7 +194,7 @@ function callbackRuntime<Running extends Program>(
     name: 'callback',
     start(host) {
       let status = initialStatus;
-      const program = start({
+      const machine: Machine = {
         number: group.indexOf(host.machine.number) + 1,
         members,
         random: host.random,
@@ -227,7 +227,8 @@ function callbackRuntime<Running extends Program>(
               : { ...newStatus, leader: group[newStatus.leader - 1] ?? 0 },
           );
         },
-      });
+      };
+      const program = start(withSourceLines(machine, host));
       if (typeof program !== 'object' || program === null || discardPromise(program))
         throw new ProgramError(
           `expected the program to return an object of handlers, got ${String(program as unknown)}`,
@@ -242,6 +243,18 @@ function callbackRuntime<Running extends Program>(
       };
     },
   };
+}
+
+/** In a replay that captures source lines, attributes the program's messages, logs and writes to their lines. */
+function withSourceLines(machine: Machine, { world: { recorder } }: ProcessHost): Machine {
+  if (recorder?.hasSources !== true) return machine;
+  const located =
+    <Args extends unknown[], Result>(method: (...args: Args) => Result) =>
+    (...args: Args): Result =>
+      recorder.at(new Error().stack ?? '', () => method(...args));
+  const { send, log, disk } = machine;
+  const methods = Object.entries(disk).map(([name, method]) => [name, located(method as () => unknown)]);
+  return { ...machine, send: located(send), log: located(log), disk: Object.fromEntries(methods) as Files };
 }
 
 const aHandler = z.custom((value) => typeof value === 'function', 'a function').optional();

@@ -11,6 +11,7 @@
  */
 import { createHook, executionAsyncResource } from 'node:async_hooks';
 import { userFrames } from '../../run/location.ts';
+import type { NamedCall } from './protocol.ts';
 
 interface Origin {
   readonly error: Error;
@@ -53,8 +54,16 @@ export function trackCallSites(): () => void {
   return () => void (--users === 0 && hook.disable());
 }
 
+/** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */
+const shownCalls = /^(?:log|print|note|write|file|sync|beginOperation|beginCall|operation)$/;
+
+/** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
+export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {
+  return shownCalls.test(call[0]) ? [call[0], call[1], findCallSite(stackOf)] : call;
+}
+
 /** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */
-export function findCallSite(stackOf: (error: Error) => string): string | undefined {
+function findCallSite(stackOf: (error: Error) => string): string | undefined {
   for (let origin: Origin | undefined = originHere(framesPerCall); origin; origin = origin.parent) {
     if (origin.frame === undefined)
       origin.frame = userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;

@@ -30,6 +30,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
+import { trackCallSites, withCallSite } from './call_sites.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -130,6 +131,7 @@ export class NodeProcess {
     this.random = new RandomStream(spec.randomPath);
     this.delays = this.random.fork('delays');
     this.startedNs = this.nowNs = nowNs;
+    if (spec.capture === 'sources') this.cleanups.add(trackCallSites());
   }
 
   get uptimeMs(): number {
@@ -139,11 +141,11 @@ export class NodeProcess {
   /** Returns typed proxies for the functions that the simulation's thread provides to this process. */
   remote<Calls>(): Remote<Calls> {
     return {
-      send: createProxy((call) => void (this.isOver || this.batch.push(call))),
+      send: createProxy((call) => void (this.isOver || this.batch.push(this.located(call)))),
       call: createProxy((call) => {
         if (this.isOver) throw new Exit();
         try {
-          return this.world.systemCall(this.takeBatch(), call);
+          return this.world.systemCall(this.takeBatch(), this.located(call));
         } catch (error) {
           if ((error as Error).name !== 'ProcessEnded') throw error;
           // A fault has landed at the boundary of this call or of a queued one.
@@ -152,6 +154,10 @@ export class NodeProcess {
         }
       }),
     } as Remote<Calls>;
+  }
+
+  private located(call: NamedCall): NamedCall {
+    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
   }
 
   takeBatch(): NamedCall[] {

@@ -12,9 +12,22 @@ const named = new Map<string, SourceFile>();
 export function useProjectPaths(): void {
   setFileNaming((path) => {
     const file = named.get(path) ?? nameFile(path.startsWith('file:') ? fileURLToPath(path) : path);
+    named.delete(path);
     named.set(path, file);
     return file;
   });
+}
+
+/** Returns the text of a file that a source location of this thread has named, or undefined. */
+export function readProjectFile({ file, package: name }: SourceFile): string | undefined {
+  const paths = [...named].filter(([, each]) => each.file === file && each.package === name);
+  // Unnamed packages may have files of the same name. The newest is the one that is running.
+  const [path] = paths.at(-1) ?? [];
+  try {
+    return path === undefined ? undefined : readFileSync(path.startsWith('file:') ? fileURLToPath(path) : path, 'utf8');
+  } catch {
+    return undefined;
+  }
 }
 
 function nameFile(path: string): SourceFile {

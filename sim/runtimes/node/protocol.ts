@@ -15,8 +15,8 @@ declare const argumentTypes: unique symbol;
 /** The id of a callback that a process has registered in the worker thread. */
 export type CallbackId<Args extends readonly unknown[] = []> = number & { readonly [argumentTypes]: Args };
 
-/** A call by name, with its arguments. */
-export type NamedCall = readonly [name: string, args: readonly unknown[]];
+/** A call by name, with its arguments. `site` is the stack frame of the user's code behind it, if it is captured. */
+export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
 
 /** The entry module, arguments and environment of a process. */
 export interface ProgramOptions {
@@ -42,6 +42,8 @@ export interface ProcessSpec {
   readonly incarnation: number;
   readonly randomPath: string;
   readonly executable: Executable;
+  /** What the run's recorder wants to know, if it has one. */
+  readonly capture?: 'sources' | 'messages' | undefined;
 }
 
 /**

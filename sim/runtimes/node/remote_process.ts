@@ -38,6 +38,7 @@ export class RemoteProcess implements WorldCalls {
       name,
       random,
       machine: { number: machine, incarnation },
+      world: { recorder },
     } = this.host;
     this.calls = calls;
     this.turn('start', {
@@ -47,6 +48,7 @@ export class RemoteProcess implements WorldCalls {
       incarnation,
       randomPath: `${random.path}/${incarnation}`,
       executable,
+      capture: recorder === null ? undefined : recorder.hasSources && !('builtIn' in executable) ? 'sources' : 'messages',
     });
   }
 
@@ -73,10 +75,16 @@ export class RemoteProcess implements WorldCalls {
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown {
     this.apply(batch);
     this.host.checkRunning();
-    return dispatch(this.calls, call);
+    return this.execute(call);
   }
 
   private apply(batch: readonly NamedCall[]): void {
-    for (const call of batch) if (!this.host.hasEnded) dispatch(this.calls, call);
+    for (const call of batch) if (!this.host.hasEnded) this.execute(call);
+  }
+
+  private execute(call: NamedCall): unknown {
+    const [{ recorder }, site] = [this.host.world, call[2]];
+    if (recorder === null || site === undefined) return dispatch(this.calls, call);
+    return recorder.at(site, () => dispatch(this.calls, call));
   }
 }

@@ -18,6 +18,7 @@ import type {
 import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
+import type { CallFacts, RecordedCall } from '../../run/recorder.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {
@@ -79,6 +80,7 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...fileCalls(process),
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
+    ...recorderCalls(host),
     mount: (path: string, folder: string): void => mounts.add(path, folder),
     /**
      * Warns of a call whose result the seed does not control. `call` names the function and its call site.
@@ -244,6 +246,19 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
       unfinished.set(level, lines.pop() ?? '');
       for (const line of lines) log(line, { level });
     },
+  };
+}
+
+/** Creates the calls that pass detail to the run's recorder. `key` is as for `beginOperation`. */
+function recorderCalls({ world, machine }: ProcessHost) {
+  const calls = new Map<number, RecordedCall | undefined>();
+  return {
+    beginCall: (key: number): void => void calls.set(key, world.recorder?.beginCall(machine)),
+    addCallFacts(key: number, facts: CallFacts): void {
+      const call = calls.get(key);
+      if (call !== undefined) world.recorder?.addFacts(machine, call, facts);
+    },
+    addServiceEvent: (description: StructuredMessage): void => world.addServiceEvent(machine.number, description),
   };
 }
 

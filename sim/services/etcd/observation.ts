@@ -8,6 +8,7 @@
  * tail is replaced, after a clean stop, and during a snapshot or a defragmentation.
  */
 import { AssertionError } from '../../../core/base/assert.ts';
+import { type ByteString, toText } from '../../../core/base/bytes.ts';
 import { crc32c } from '../../../core/base/crc32c.ts';
 import type { BugSwitches } from '../../../core/bugs.ts';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -384,6 +385,16 @@ export class Observation implements MemberObserver {
     world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
     world.onTrigger('snapshotInstalled', process.number);
     world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
+  }
+
+  onLeaseExpired(id: bigint, deleted: readonly ByteString[]): void {
+    const [lease, keys] = [String(id), deleted.slice(0, 3).map(toText)];
+    this.world.shared.addServiceEvent(
+      this.process.number,
+      keys.length === 0
+        ? msg('etcd/lease-expired', 'lease {lease} expires', { lease })
+        : msg('etcd/lease-expired-keys', 'lease {lease} expires, which deletes {keys}', { lease, keys }),
+    );
   }
 
   onWriteAcknowledged(index: number, term: number): void {

@@ -31,6 +31,7 @@ import { reportProperties } from './report.ts';
 import type { MemberSettings, RunFacts, WorkloadClient } from './scenario.ts';
 import { startTriggeredFaults } from './triggered_faults.ts';
 import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
+import { explainViolation } from './explanation.ts';
 
 /** Options of `etcd`. A setting that is absent has etcd's default. */
 export interface EtcdOptions extends MemberSettings {
@@ -151,6 +152,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     // lookup for every message.
     numberedFirst: true,
     hasRoles: true,
+    collapsed: true,
     faultsDuringBoot: true,
     // No fixed recovery time is needed, because the final reads wait until the cluster has recovered.
     recoveryMs: 0,
@@ -246,6 +248,7 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
     finalReads: () => recovery.finalReads(),
     checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
     report: () => reportProperties(cluster, recovery.result),
+    explain: (violation) => explainViolation(world.shared, cluster.processes.map(({ number }) => number), cluster.clients.length > 0, violation),
     damage: () => copies.damageReport(),
     summarize: (summary) => summarize(cluster, summary),
     shareWith: (further) => cluster.history.shareWith(clusterOf({ world: further }).history),

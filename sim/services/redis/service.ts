@@ -44,6 +44,7 @@ const optionsSchema = z.strictObject({ members: wholeNumber(1, membersMax).optio
 export function redis(options: RedisOptions = {}): Service<undefined> {
   return {
     kind: 'redis',
+    collapsed: true,
     members: checkInput(optionsSchema, options, 'redis()').members ?? 1,
     create({ world, members, spawn }) {
       const session = sessionOf(world);

@@ -407,6 +407,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
 
 const comeBack = etcdFault('comeBack', { client: aClient })({
   does: 'replaces a killed client with a new process, which has no script and no state',
+  ends: ['vanish'],
   permits: (world, action) => world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).comeBack(),
   restores: ({ clients }) =>

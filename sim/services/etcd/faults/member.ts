@@ -55,6 +55,7 @@ const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), sk
 
 const disarm = etcdFault('disarm', { member: aMember })({
   does: "disarms a member's failpoints that have not fired",
+  ends: ['failpoint'],
   permits: (world, action) => world.machine(action.member).failpoints.isArmed,
   apply: (world, action) => world.machine(action.member).failpoints.disarm(),
   describe: (action, nameOf) =>

@@ -1,6 +1,6 @@
 /** Describes the gRPC messages between a program and etcd for explanations. */
 import { requestKinds } from '../../../../core/api/rpcs.ts';
-import { watchRequestSchema } from '../../../../core/api/watch.ts';
+import { watchRequest } from '../../../../core/api/watch.ts';
 import {
   bodyOf,
   decodeMessage,
@@ -80,7 +80,7 @@ function responseLabel(request: EtcdRequest, response: EtcdResponse): string {
 }
 
 function describeWatch(request: Uint8Array | undefined, response: Uint8Array | undefined): CallDescription {
-  const asked = request && decodeMessage(watchRequestSchema, request);
+  const asked = request && decodeMessage(watchRequest, request);
   const answered = response && decodeWatchResponse(response);
   const changes = answered?.events.map(({ type, kv }) =>
     type === 'DELETE' ? `${toText(kv.key)} deleted` : `${toText(kv.key)} = ${toText(kv.value)}`,

@@ -13,6 +13,7 @@ import type { MemberProcess } from '../process.ts';
 import { clusterOf, type EtcdInstance, type EtcdService } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { GatewayRecorder } from './recorder.ts';
+import { describeCall } from './describe.ts';
 
 /**
  * Returns an etcd service whose members also serve gRPC and HTTP on port 2379, provided that the scenario has
@@ -57,6 +58,7 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
   });
   return {
     ...instance,
+    describeCall,
     isReady: () => cluster.members.every((number) => serving.has(number)),
     finalReads() {
       // Stop accepting requests. The final checks need all members to reach the same state, which might never
