@@ -26,6 +26,8 @@ export interface Leg extends Moment {
   readonly arrival?: Moment | undefined;
   /** The trace events with which the receiving process was given it, or parts of it. */
   readonly deliveries: readonly number[];
+  /** How it was read, if one write did not become one read. A careless parser depends on that. */
+  readonly framing?: StructuredMessage | undefined;
   /** What dropped it or held it up, as a noun phrase: `a partition`. */
   readonly obstacle?: StructuredMessage | undefined;
 }

@@ -60,16 +60,21 @@ class Obstacles {
     if (reason === 'partition') return msg('explain/by-partition', 'a partition');
     if (reason === 'targetDown' || reason === 'restarted')
       return msg('explain/by-down', '{machine} was down', { machine: world.nameOf(trace.lanes[drop] ?? 0) });
+    if (reason === 'blackhole') return msg('explain/by-blackhole', 'the connection is blackholed');
     return reason === 'reset' ? msg('explain/by-reset', 'a reset') : msg('explain/by-loss', 'packet loss');
   }
 
-  /** Finds what held up a message on a TCP connection. Its segments all have the message's cause. */
-  onConnection(from: number, to: number, sent: Moment, arrival: Moment | undefined) {
+  /**
+   * Finds what held up a message on a TCP connection. Its segments have the cause of its write. It also waits
+   * for the `earlier` write, if that has not been read yet.
+   */
+  onConnection(from: number, to: number, sent: Moment, arrival: Moment | undefined, earlier: Moment | undefined) {
     if (arrival !== undefined && arrival.atNs - sent.atNs < slowNs) return undefined;
     const { trace } = this.capture;
     const drop = this.drops.get(`${from} ${to}`)?.find((event) => {
       const send = trace.causes[event] as number;
-      return send > sent.order && event < (arrival?.order ?? Infinity) && trace.causes[send] === sent.cause;
+      const isOf = (write?: Moment): boolean => write !== undefined && send > write.order && trace.causes[send] === write.cause;
+      return event < (arrival?.order ?? Infinity) && (isOf(sent) || isOf(earlier));
     });
     return drop === undefined ? this.atReceiver(to, sent, arrival) : this.ofDrop(drop);
   }
@@ -113,13 +118,17 @@ function bodyText(bytes: string): string {
 
 /** Returns the transfer that includes the byte before `end`. */
 function transferAt(transfers: readonly Transfer[], end: number): Transfer | undefined {
+  return transfers[indexAt(transfers, end)];
+}
+
+function indexAt(transfers: readonly Transfer[], end: number): number {
   let [low, high] = [0, transfers.length];
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((transfers[middle] as Transfer).end < end) low = middle + 1;
     else high = middle;
   }
-  return transfers[low];
+  return low;
 }
 
 const inputOf = ({ chunks, writes }: ByteStream): WireInput => ({
@@ -222,19 +231,31 @@ function describeExchange(
 function legOf(
   obstacles: Obstacles,
   { from, to, writes, reads }: ByteStream,
-  { start, end, marks }: WireMessage,
+  { start, end, marks, title }: WireMessage,
   { label, ...payload }: Description,
   labelMax: number,
 ): Leg {
   const first = transferAt(writes, start + 1) as Transfer;
   const arrival = transferAt(reads, end);
+  const pieces = reads.slice(indexAt(reads, start + 1), indexAt(reads, end) + 1);
+  const readBefore = reads.findLast(({ order }) => order < first.order)?.end ?? 0;
+  const earlier = readBefore < start ? transferAt(writes, readBefore + 1) : undefined;
+  const isSplit = pieces.slice(0, -1).some((read) => transferAt(writes, read.end)?.end !== read.end);
+  const sizes = pieces.map((read, at) => Math.min(read.end, end) - (pieces[at - 1]?.end ?? start));
+  // A known protocol has a parser that expects several messages in one read.
+  const isJoined = title === '' && payload.title === '' && (arrival?.end !== end || (start > 0 && transferAt(reads, start)?.end !== start));
   return {
     ...first,
     label: abridge(label, labelMax),
     payload,
     arrival,
-    deliveries: [...marks, end].flatMap((mark) => transferAt(reads, mark)?.cause ?? []),
-    obstacle: obstacles.onConnection(from.machine, to.machine, transferAt(writes, end) ?? first, arrival),
+    deliveries: [...new Set([...pieces, ...marks.flatMap((mark) => transferAt(reads, mark) ?? [])].map(({ cause }) => cause))],
+    framing: isSplit
+      ? msg('explain/split', 'read in pieces of {sizes} bytes', { sizes: abridge(sizes.join(' + '), 24) })
+      : isJoined
+        ? msg('explain/joined', 'read together with another write')
+        : undefined,
+    obstacle: obstacles.onConnection(from.machine, to.machine, transferAt(writes, end) ?? first, arrival, earlier),
   };
 }
 

@@ -66,6 +66,8 @@ const Score = {
   /** An action with a lower score is left out even if there is room. */
   min: 40,
 } as const;
+/** The faults that stop a process in the middle of what it is doing. */
+const interruptions = new Set(['crash', 'kill', 'stop', 'pause']);
 /** What each step along a chain of causes costs. */
 const stepCost = 7;
 
@@ -301,7 +303,7 @@ class Selector {
     }
     for (const lost of victims.filter(({ kind }) => kind !== 'message').slice(-3))
       this.nominate(lost, Score.hit - penalty);
-    if (episode.isOnLinks) return;
+    if (!interruptions.has(episode.kind)) return;
     for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
       const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));
       const before = own.filter(({ order }) => order < episode.event).slice(-3);

@@ -58,7 +58,7 @@ export interface Layout {
 }
 
 /** States what became of a message by `endNs`. */
-export function fateOf({ arrival, obstacle }: Leg, endNs: number): MessageFate {
+export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): MessageFate {
   if (arrival === undefined) {
     const note =
       obstacle === undefined
@@ -69,7 +69,7 @@ export function fateOf({ arrival, obstacle }: Leg, endNs: number): MessageFate {
   const arrivedNs = arrival.atNs;
   // Milliseconds are precise enough for a delay, and much easier to read.
   const atNs = Math.round(arrivedNs / 1e6) * 1e6;
-  if (obstacle === undefined) return { status: 'delivered', arrivedNs };
+  if (obstacle === undefined) return { status: 'delivered', arrivedNs, ...(framing && { note: framing }) };
   if (arrivedNs <= endNs)
     return { status: 'delayed', arrivedNs, note: msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }) };
   const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });

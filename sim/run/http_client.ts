@@ -1,6 +1,7 @@
 /** The workload's HTTP/1.1 client, on the world's TCP. Each request has a connection of its own. */
 import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { UsageError } from '../base/input.ts';
+import { TcpStream } from '../world/tcp_stream.ts';
 import type { ProcessHost } from './process.ts';
 
 /** An HTTP request, as recorded in the history. */
@@ -51,27 +52,22 @@ export function sendHttp(
     '',
     body,
   ];
-  const { machine, world } = host;
-  const call = world.recorder?.beginCall(machine, machine.cause);
-  let isConnected = false;
   let received = '';
-  const socket = host.tcp.connect(
-    { machine: host.random.pick(machines), port: Number(port) },
+  const { machine, world: { recorder } } = host;
+  const socket = host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) });
+  recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: socket.local.port });
+  const stream = new TcpStream(
+    socket,
     {
-      onConnected() {
-        isConnected = true;
-        socket.write(toBytes(fromText(lines.join('\r\n'))));
-      },
       onData(bytes) {
         if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
         received += fromBytes(bytes);
-        socket.consume(bytes.length);
       },
-      onError: () => then(isConnected ? 'unknown' : 'refused'),
+      onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
     },
   );
-  if (call !== undefined) world.recorder?.addFacts(machine, call, { port: socket.local.port });
-  return () => socket.close();
+  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  return () => stream.close();
 }
 
 /**

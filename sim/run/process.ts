@@ -20,13 +20,12 @@ import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
-import { TcpSockets } from '../world/tcp.ts';
+import { type TcpAddress, TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
 import { tcpOf } from './tcp_bridge.ts';
 import { type World, WorldEvent } from './world.ts';
-import { tapSockets } from './tcp_tap.ts';
 
 /**
  * Executes one kind of code as a process.
@@ -136,7 +135,7 @@ export class ProcessHost {
   readonly machine: VirtualMachine;
   /** The machine's host name. */
   readonly name: string;
-  /** Its sockets. Resolve host names with `world.dns`. */
+  /** Its sockets. Resolve host names with `world.resolver`. */
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
   readonly files: FileSystem;
@@ -160,7 +159,6 @@ export class ProcessHost {
     this.onExit = onExit;
     this.onEnd(() => (this.hasEnded = true));
     this.tcp = new TcpSockets(tcpOf(world), this);
-    if (world.recorder !== null) tapSockets(this.tcp, machine, world.recorder);
     this.files = new FileSystem(this);
   }
 
@@ -197,6 +195,12 @@ export class ProcessHost {
     if (machine instanceof ProcessMachine) world.boundaries.pass(boundary);
     else world.boundaries.passAfterTurn(boundary);
     this.checkRunning();
+  }
+
+  /** @internal */
+  onTransfer(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+    if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
+    else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
 
   /** Throws ProcessEnded if the process has ended. */

@@ -104,7 +104,7 @@ export interface MessageFate {
   readonly status: 'delivered' | 'delayed' | 'lost';
   /** When it arrived. Absent if it never did. */
   readonly arrivedNs?: number;
-  /** What happened to it, as a phrase: `never arrives (a partition)`. Absent if it was simply delivered. */
+  /** What happened to it, as a phrase: `never arrives (a partition)`. Absent if it was delivered normally. */
   readonly note?: StructuredMessage;
 }
 
