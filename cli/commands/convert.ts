@@ -37,7 +37,11 @@ const formats: readonly Format[] = [
   },
   { extension: '.json', description: 'a Chrome trace, for Perfetto', chunks: chromeTrace },
   { extension: '.html', description: 'a self-contained HTML report', chunks: page },
-  { extension: '.md', description: "the failure's explanation, as Markdown with a Mermaid diagram", chunks: (file) => [formatMarkdown(explanationOf(file))] },
+  {
+    extension: '.md',
+    description: "the failure's explanation, as Markdown with a Mermaid diagram",
+    chunks: (file) => [formatMarkdown(explanationOf(file))],
+  },
 ];
 
 /** Defines `detcd convert`. */

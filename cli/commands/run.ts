@@ -79,7 +79,14 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const reproduce = reproduceCommand(file.info, labels);
   if (json)
-    printJson({ ...labels.json, ...file.info, detail: undefined, wallMs: Math.round(wallMs), files: written, reproduce });
+    printJson({
+      ...labels.json,
+      ...file.info,
+      detail: undefined,
+      wallMs: Math.round(wallMs),
+      files: written,
+      reproduce,
+    });
   else {
     const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
     const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];

@@ -4,11 +4,7 @@ import { printError } from '../../core/serve/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
-import {
-  describeShrunkRun,
-  keptReasons,
-  loadCalls,
-} from '../../sim/search/shrunk_steps.ts';
+import { describeShrunkRun, keptReasons, loadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   integer,
@@ -142,7 +138,12 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, w
   print(`  ${outcomeText(shrunk)}`);
   for (const part of kept) print(wrapped(keptReasons[part], '  '));
   print('');
-  for (const line of formatViolationSection(file.info.verdict.violations[0] ?? violation, file.info.explanation, style)) print(line);
+  for (const line of formatViolationSection(
+    file.info.verdict.violations[0] ?? violation,
+    file.info.explanation,
+    style,
+  ))
+    print(line);
   for (const line of describeShrinking(file.info, shrunk)) print(wrapped(line, '  '));
   print('');
   print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));

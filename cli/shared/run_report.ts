@@ -135,7 +135,11 @@ function violationSections({ verdict: { violations }, explanation }: RunInfo, st
 }
 
 /** Formats a violation with its details, followed by its explanation or else its time. */
-export function formatViolationSection(violation: Violation, explanation: Explanation | undefined, style: Style): string[] {
+export function formatViolationSection(
+  violation: Violation,
+  explanation: Explanation | undefined,
+  style: Style,
+): string[] {
   // An assertion's message has several lines. The bar keeps them from passing for lines of detcd's own.
   const [message = '', ...more] = violation.message.trimEnd().split('\n');
   const time = violation.atNs > 0 ? [style(`  at ${seconds(violation.atNs)}`, 'dim')] : [];
@@ -143,7 +147,9 @@ export function formatViolationSection(violation: Violation, explanation: Explan
     style(wrapped(formatViolation({ ...violation, message }), '  '), 'bold'),
     ...more.map((line) => `    | ${printable(line)}`.trimEnd()),
     ...detailsBesides(violation, explanation).map((line) => wrapped(line, '    ')),
-    ...(explanation === undefined ? time : ['', ...formatExplanation(explanation).map((line) => `  ${line}`)]),
+    ...(explanation === undefined
+      ? time
+      : ['', ...formatExplanation(explanation).map((line) => `  ${line}`)]),
   ];
 }
 

@@ -21,10 +21,17 @@ export function explained(request: RunRequest, file: RunFile, options: ExplainOp
 }
 
 /** Like `explained`, for the result of shrinking the run of `request`. */
-export function explainedShrunk(request: RunRequest, shrunk: ShrinkResult, options: ExplainOptions = {}): RunFile {
+export function explainedShrunk(
+  request: RunRequest,
+  shrunk: ShrinkResult,
+  options: ExplainOptions = {},
+): RunFile {
   const { scenario } = request;
   const faultsBefore = countEpisodes(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
-  return explained(request, shrunk.file, { shrunk: { faultsBefore, isMinimal: shrunk.exhausted }, ...options });
+  return explained(request, shrunk.file, {
+    shrunk: { faultsBefore, isMinimal: shrunk.exhausted },
+    ...options,
+  });
 }
 
 /** States what a shrunk run needs besides its steps, and what its control run without any fault showed. */

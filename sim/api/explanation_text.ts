@@ -58,7 +58,8 @@ function describeComparison({ passing, faults, window }: Explanation): string[] 
 export function detailsBesides({ details }: Violation, explanation: Explanation | undefined): string[] {
   const isShown = ({ messageId, fields }: StructuredMessage): boolean =>
     messageId === 'scenario/log-line' &&
-    explanation?.steps.some(({ isEvidence, atNs }) => isEvidence === true && atNs === fields['atNs']) === true;
+    explanation?.steps.some(({ isEvidence, atNs }) => isEvidence === true && atNs === fields['atNs']) ===
+      true;
   return details.filter((detail) => !isShown(detail)).map(({ message }) => message);
 }
 
@@ -75,7 +76,10 @@ export function formatExplanation(explanation: Explanation): string[] {
   const excerpt = failure?.kind === 'violation' && failure.column !== undefined ? failure.source : undefined;
   return [
     describeFaults(explanation),
-    ...rows.map(({ time, actor, what }) => `  ${time.padStart(widthOf('time'))}  ${actor.padEnd(widthOf('actor'))}  ${what}`),
+    ...rows.map(
+      ({ time, actor, what }) =>
+        `  ${time.padStart(widthOf('time'))}  ${actor.padEnd(widthOf('actor'))}  ${what}`,
+    ),
     ...(excerpt === undefined ? [] : numberedLines(excerpt).map((line) => `    ${line}`)),
     ...describeComparison(explanation),
   ].map(printable);
@@ -110,11 +114,19 @@ function codeBlock(lines: readonly string[], language: string): string[] {
 
 /** Replaces every character that Mermaid or HTML could interpret by its entity code, such as `#59;` for `;`. */
 function mermaidText(text: string): string {
-  const escaped = printable(text).replaceAll(/[^\p{L}\p{N} .,_=/()?!'+*-]/gu, (each) => `#${each.codePointAt(0)};`);
+  const escaped = printable(text).replaceAll(
+    /[^\p{L}\p{N} .,_=/()?!'+*-]/gu,
+    (each) => `#${each.codePointAt(0)};`,
+  );
   return escaped.trim() === '' ? '#32;' : escaped;
 }
 
-function mermaidArrow(from: number, to: number, { label, fate }: Pick<MessageStep, 'label' | 'fate'>, line: string): string {
+function mermaidArrow(
+  from: number,
+  to: number,
+  { label, fate }: Pick<MessageStep, 'label' | 'fate'>,
+  line: string,
+): string {
   return `c${from}${line}${fate.status === 'lost' ? 'x' : '>>'}c${to}: ${mermaidText(label.message + noteOf(fate))}`;
 }
 
@@ -126,7 +138,10 @@ function mermaidLines(step: Step, columnCount: number): string[] {
   };
   if (step.kind === 'message') {
     const { from, to, reply } = step;
-    return [mermaidArrow(from, to, step, '-'), ...(reply === undefined ? [] : [mermaidArrow(to, from, reply, '--')])];
+    return [
+      mermaidArrow(from, to, step, '-'),
+      ...(reply === undefined ? [] : [mermaidArrow(to, from, reply, '--')]),
+    ];
   }
   if (step.kind !== 'fault' && step.kind !== 'violation') return [note([step.column], step.label.message)];
   const marked =

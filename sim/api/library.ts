@@ -254,7 +254,9 @@ function resultOf<More extends object>(
   const save = (folder: string): WrittenFiles => writeRunFiles(folder, complete());
   const explain = (): RunExplanation | null => {
     const { explanation: data } = complete().info;
-    return data === undefined ? null : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
+    return data === undefined
+      ? null
+      : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
   };
   const result = { passed, violations, checks, faultSchedule, summary, digest, explain, save, ...more };
   recordings.set(result, {

@@ -386,7 +386,10 @@ function shrinkFailure(
   } catch (error) {
     // The violation matters more than what went wrong with a smaller run.
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
-    return { file: explained(request, original, { test }), lines: [`It could not be shrunk: ${error.message}`] };
+    return {
+      file: explained(request, original, { test }),
+      lines: [`It could not be shrunk: ${error.message}`],
+    };
   }
 }
 

@@ -23,7 +23,10 @@ const phraseMax = 48;
 /** What programs do. What merely happens to them, such as the loss of data, is part of the fault. */
 function behaviourOf(run: RunActions): Map<number, Action[]> {
   const own = run.all.filter(
-    (action) => !run.internalLanes.has(action.lane) && action.kind !== 'service' && !(action.kind === 'process' && isHit(action)),
+    (action) =>
+      !run.internalLanes.has(action.lane) &&
+      action.kind !== 'service' &&
+      !(action.kind === 'process' && isHit(action)),
   );
   return groupBy(own, ({ lane }) => lane);
 }
@@ -41,19 +44,25 @@ export function firstDifference(
   endNs: number,
 ): Difference | undefined {
   const [ours, theirs] = [behaviourOf(failing), behaviourOf(passing)];
-  const timeOf = (each: Difference): number => Math.min(each.failing?.atNs ?? Infinity, each.passing?.atNs ?? Infinity);
+  const timeOf = (each: Difference): number =>
+    Math.min(each.failing?.atNs ?? Infinity, each.passing?.atNs ?? Infinity);
   const differences = [...lanes].map((lane): Difference => {
     const [a = [], b = []] = [ours.get(lane), theirs.get(lane)];
     let at = 0;
     while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action)) at++;
-    return { lane, failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined, passing: b[at] };
+    return {
+      lane,
+      failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined,
+      passing: b[at],
+    };
   });
   return differences.filter((each) => timeOf(each) <= endNs).sort((a, b) => timeOf(a) - timeOf(b))[0];
 }
 
 /** Describes a difference in one sentence. */
 export function describeDifference({ failing, passing }: Difference, machine: string): StructuredMessage {
-  const phrase = (action: Action): string => abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
+  const phrase = (action: Action): string =>
+    abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
   if (failing === undefined)
     return msg('explain/only-passing', 'only in the passing run does {machine} get to: {passing}', {
       machine,
@@ -71,7 +80,9 @@ export function describeDifference({ failing, passing }: Difference, machine: st
       passing: phrase(passing),
     });
   const outcome = (action: Action) =>
-    outcomeOf(action) === '' ? msg('explain/no-response', 'no response') : `"${abridge(outcomeOf(action), phraseMax)}"`;
+    outcomeOf(action) === ''
+      ? msg('explain/no-response', 'no response')
+      : `"${abridge(outcomeOf(action), phraseMax)}"`;
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
     call: phrase(failing),
     machine,
@@ -91,7 +102,8 @@ export function counterparts(
   difference: Difference | undefined,
 ): Action[] {
   // A crash changes the label of a write, but not its place in the sequence.
-  const keyOf = (action: Action): string => (action.kind === 'file' ? `${action.lane} ${action.path}` : identityOf(action));
+  const keyOf = (action: Action): string =>
+    action.kind === 'file' ? `${action.lane} ${action.path}` : identityOf(action);
   const [ours, theirs] = [groupBy(failing.all, keyOf), groupBy(passing.all, keyOf)];
   const found = selected.flatMap(
     (action) => theirs.get(keyOf(action))?.[ours.get(keyOf(action))?.indexOf(action) ?? -1] ?? [],
@@ -117,7 +129,8 @@ export function align(failing: readonly PlacedStep[], passing: readonly PlacedSt
   const at = (i: number, j: number): number => common[i]?.[j] ?? 0;
   for (let i = a.length - 1; i >= 0; i--)
     for (let j = b.length - 1; j >= 0; j--)
-      (common[i] as Int32Array)[j] = a[i] === b[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
+      (common[i] as Int32Array)[j] =
+        a[i] === b[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
   const rows: AlignedRow[] = [];
   for (let i = 0, j = 0; i < a.length || j < b.length;) {
     const [ours, theirs] = [failing[i]?.step, passing[j]?.step];

@@ -70,7 +70,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const passing = findPassing(draft, run, (episode) =>
     rerun(withoutEpisode(info.faultSchedule, episode), { capture: 'messages' }),
   );
-  const selection = passing ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } }) : draft;
+  const selection = passing
+    ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
+    : draft;
   const theirs = passing ? counterparts(selection.actions, run, passing.run, passing.difference) : [];
   const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
   const lanes = [
@@ -86,17 +88,33 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   ];
   const window =
     passing &&
-    findWindow(episodes.indexOf(passing.episode), passing.episode.atNs, info.options.durationMs * nsPerMs, Math.min(replays, movesMax), (atNs) => {
-      const moved = rerun(withEpisodeMoved(info.faultSchedule, passing.episode, episodes, atNs - passing.episode.atNs));
-      const isInjected = moved?.info.faultSchedule.some((entry) => entry.atNs === atNs && !isAnnotation(entry));
-      return isInjected === true ? hasViolation(moved as RunFile, violation) : null;
-    });
+    findWindow(
+      episodes.indexOf(passing.episode),
+      passing.episode.atNs,
+      info.options.durationMs * nsPerMs,
+      Math.min(replays, movesMax),
+      (atNs) => {
+        const moved = rerun(
+          withEpisodeMoved(info.faultSchedule, passing.episode, episodes, atNs - passing.episode.atNs),
+        );
+        const isInjected = moved?.info.faultSchedule.some(
+          (entry) => entry.atNs === atNs && !isAnnotation(entry),
+        );
+        return isInjected === true ? hasViolation(moved as RunFile, violation) : null;
+      },
+    );
   const explanation: Explanation = {
     test: options.test ?? info.scenario,
     seed: info.seed,
     violation,
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
-    faults: episodes.map(({ kind, label, atNs, endNs, event }) => ({ kind, label, atNs, event, ...(endNs !== undefined && { endNs }) })),
+    faults: episodes.map(({ kind, label, atNs, endNs, event }) => ({
+      kind,
+      label,
+      atNs,
+      event,
+      ...(endNs !== undefined && { endNs }),
+    })),
     ...(options.shrunk && { shrunk: options.shrunk }),
     columns: layout.columns.list,
     steps: steps.map(({ step }) => step),
@@ -110,7 +128,12 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
 function replay(request: RunRequest): Capture | undefined {
   try {
     const run = openRun(request);
-    return { ...run.close(), services: run.services, world: run.world, recorder: run.world.recorder as Recorder };
+    return {
+      ...run.close(),
+      services: run.services,
+      world: run.world,
+      recorder: run.world.recorder as Recorder,
+    };
   } catch (error) {
     if (error instanceof UsageError || error instanceof DeterminismError) return undefined;
     throw error;
@@ -127,9 +150,13 @@ function explainedByServices({ services, trace }: Capture, violation: Violation)
   const given = services.flatMap(({ name, instance }) => {
     const steps = instance.explain?.(violation) ?? null;
     if (steps !== null) expanded.add(name);
-    return (steps ?? []).map(
-      ({ event, label }): Action => ({ kind: 'service', ...momentOf(trace, event), lane: trace.lanes[event] as number, events: [event], label }),
-    );
+    return (steps ?? []).map(({ event, label }): Action => ({
+      kind: 'service',
+      ...momentOf(trace, event),
+      lane: trace.lanes[event] as number,
+      events: [event],
+      label,
+    }));
   });
   return { given, expanded };
 }
@@ -167,7 +194,10 @@ function comparison(
   const { capture } = run;
   const sourceLess = layOut({ ...layout, capture, endNs: Infinity }, actions, [], episodes);
   // The other faults are at the same times in both runs, but not at the same events.
-  const others = failing.filter(({ step }) => step.kind === 'fault' && shown.some((each) => each !== episode && episodes[step.fault] === each));
+  const others = failing.filter(
+    ({ step }) =>
+      step.kind === 'fault' && shown.some((each) => each !== episode && episodes[step.fault] === each),
+  );
   const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs);
   const rows = align(failing, steps);
   const row = rows.findIndex(
@@ -181,11 +211,20 @@ function comparison(
     steps: steps.map(({ step }): Step => ({ ...step, events: [] })),
     rows,
     ...(difference !== undefined &&
-      row >= 0 && { firstDifference: { row, label: describeDifference(difference, capture.world.nameOf(difference.lane)) } }),
+      row >= 0 && {
+        firstDifference: {
+          row,
+          label: describeDifference(difference, capture.world.nameOf(difference.lane)),
+        },
+      }),
   };
 }
 
-function violationStep({ columns, endNs, excerptOf }: Layout, violation: Violation, lane: number | undefined): PlacedStep {
+function violationStep(
+  { columns, endNs, excerptOf }: Layout,
+  violation: Violation,
+  lane: number | undefined,
+): PlacedStep {
   const { messageId, fields, message, evidence, location } = violation;
   const step: Step = {
     kind: 'violation',
@@ -206,33 +245,54 @@ function excerpts(readSource: ExplainOptions['readSource']): (line: SourceLine) 
     const key = `${name} ${file}:${line}`;
     if (!known.has(key)) {
       const firstLine = Math.max(1, line - excerptRadius);
-      const lines = readSource?.(place)?.trimEnd().split(/\r?\n/).slice(firstLine - 1, line + excerptRadius) ?? [];
-      known.set(key, { ...place, line, firstLine, lines: lines.map((text) => text.slice(0, excerptLineMax)) });
+      const lines =
+        readSource?.(place)
+          ?.trimEnd()
+          .split(/\r?\n/)
+          .slice(firstLine - 1, line + excerptRadius) ?? [];
+      known.set(key, {
+        ...place,
+        line,
+        firstLine,
+        lines: lines.map((text) => text.slice(0, excerptLineMax)),
+      });
     }
     return known.get(key) as SourceExcerpt;
   };
 }
 
-function detailOf(run: RunActions, endNs: number, excerptOf: (line: SourceLine) => SourceExcerpt): CapturedDetail {
+function detailOf(
+  run: RunActions,
+  endNs: number,
+  excerptOf: (line: SourceLine) => SourceExcerpt,
+): CapturedDetail {
   const indexes = new Map<SourceExcerpt, number>();
   const indexOf = (line: SourceLine): number => {
     const excerpt = excerptOf(line);
     return indexes.get(excerpt) ?? indexes.set(excerpt, indexes.size).size - 1;
   };
-  const detailed = run.all.filter((action) => action.source !== undefined || (action.kind === 'message' && action.to !== action.lane));
+  const detailed = run.all.filter(
+    (action) => action.source !== undefined || (action.kind === 'message' && action.to !== action.lane),
+  );
   const before = detailed.findLastIndex(({ atNs }) => atNs <= endNs) + 1;
   const start = Math.max(0, before - detailedEventsMax);
   const events: Record<number, EventDetail> = {};
   for (const action of detailed.slice(start, start + detailedEventsMax)) {
     const [event = -1] = action.events;
     if (run.capture.trace.lanes[event] !== action.lane && action.kind === 'message') continue;
-    const { request, response, to } = action.kind === 'message' ? action : { request: undefined, response: undefined, to: 0 };
+    const { request, response, to } =
+      action.kind === 'message' ? action : { request: undefined, response: undefined, to: 0 };
     events[event] ??= {
       ...(action.source && { source: indexOf(action.source) }),
       ...(request?.payload && { to, request: request.payload, requestFate: fateOf(request, Infinity) }),
       ...(response?.payload && { response: response.payload, responseFate: fateOf(response, Infinity) }),
     };
   }
-  const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({ atNs, lane, event: Math.floor(order), label }));
+  const serviceEvents = run.capture.recorder.serviceEvents.map(({ atNs, lane, order, label }) => ({
+    atNs,
+    lane,
+    event: Math.floor(order),
+    label,
+  }));
   return { events, sources: [...indexes.keys()], serviceEvents };
 }

@@ -55,7 +55,9 @@ export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: Com
     const lasting = 'forNs' in action && typeof action.forNs === 'number' ? atNs + action.forNs : Infinity;
     const endNs = Math.min(lasting, Math.max(...ends.map((end) => end?.atNs ?? Infinity)));
     const lanes = [...new Set(group.flatMap((each) => each.lanes))];
-    const smallest = group.flatMap((each) => each.sides).reduce((a, b) => (b.length < a.length ? b : a), lanes);
+    const smallest = group
+      .flatMap((each) => each.sides)
+      .reduce((a, b) => (b.length < a.length ? b : a), lanes);
     return {
       kind: action.kind,
       label: labelOf(file, registry, group),
@@ -72,9 +74,14 @@ export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: Com
 }
 
 /** Counts the episodes of a fault schedule. */
-export function countEpisodes(schedule: readonly ScheduledFault[], registry: FaultRegistry, scenario: CompleteScenario): number {
+export function countEpisodes(
+  schedule: readonly ScheduledFault[],
+  registry: FaultRegistry,
+  scenario: CompleteScenario,
+): number {
   const faults = schedule.filter((entry) => !isAnnotation(entry) && !isRepair(entry, registry, scenario));
-  return faults.filter(({ atNs, kind }, at) => atNs !== faults[at - 1]?.atNs || kind !== faults[at - 1]?.kind).length;
+  return faults.filter(({ atNs, kind }, at) => atNs !== faults[at - 1]?.atNs || kind !== faults[at - 1]?.kind)
+    .length;
 }
 
 function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenario: CompleteScenario) {
@@ -86,7 +93,10 @@ function injectionsOf({ trace, info }: RunFile, registry: FaultRegistry, scenari
     // A fault that waits for the end of a turn may be traced after one that was recorded later.
     const at = entries.findIndex((entry) => entry.atNs === atNs && entry.kind === action.kind);
     const references = referencesIn(registry.find(action)?.fields ?? {}, action).map(
-      ({ name, target, number }) => ({ name, lane: target === 'client' ? (clients[number - 1]?.id ?? 0) : number }),
+      ({ name, target, number }) => ({
+        name,
+        lane: target === 'client' ? (clients[number - 1]?.id ?? 0) : number,
+      }),
     );
     const names = [...new Set(references.map(({ name }) => name))];
     return {
@@ -119,7 +129,11 @@ function labelOf({ info }: RunFile, registry: FaultRegistry, group: readonly Inj
   });
 }
 
-function groupLabel(info: RunFile['info'], registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
+function groupLabel(
+  info: RunFile['info'],
+  registry: FaultRegistry,
+  group: readonly Injection[],
+): StructuredMessage {
   const [first, second, ...others] = group as [Injection, Injection, ...Injection[]];
   const isTwoWay = others.length === 0 && first.sides.join('|') === second.sides.toReversed().join('|');
   if (!isTwoWay || first.action.kind !== 'partition' || first.action.only !== undefined)

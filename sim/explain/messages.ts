@@ -68,12 +68,19 @@ class Obstacles {
    * Finds what held up a message on a TCP connection. Its segments have the cause of its write. It also waits
    * for the `earlier` write, if that has not been read yet.
    */
-  onConnection(from: number, to: number, sent: Moment, arrival: Moment | undefined, earlier: Moment | undefined) {
+  onConnection(
+    from: number,
+    to: number,
+    sent: Moment,
+    arrival: Moment | undefined,
+    earlier: Moment | undefined,
+  ) {
     if (arrival !== undefined && arrival.atNs - sent.atNs < slowNs) return undefined;
     const { trace } = this.capture;
     const drop = this.drops.get(`${from} ${to}`)?.find((event) => {
       const send = trace.causes[event] as number;
-      const isOf = (write?: Moment): boolean => write !== undefined && send > write.order && trace.causes[send] === write.cause;
+      const isOf = (write?: Moment): boolean =>
+        write !== undefined && send > write.order && trace.causes[send] === write.cause;
       return event < (arrival?.order ?? Infinity) && (isOf(sent) || isOf(earlier));
     });
     return drop === undefined ? this.atReceiver(to, sent, arrival) : this.ofDrop(drop);
@@ -243,19 +250,32 @@ function legOf(
   const isSplit = pieces.slice(0, -1).some((read) => transferAt(writes, read.end)?.end !== read.end);
   const sizes = pieces.map((read, at) => Math.min(read.end, end) - (pieces[at - 1]?.end ?? start));
   // A known protocol has a parser that expects several messages in one read.
-  const isJoined = title === '' && payload.title === '' && (arrival?.end !== end || (start > 0 && transferAt(reads, start)?.end !== start));
+  const isJoined =
+    title === '' &&
+    payload.title === '' &&
+    (arrival?.end !== end || (start > 0 && transferAt(reads, start)?.end !== start));
   return {
     ...first,
     label: abridge(label, labelMax),
     payload,
     arrival,
-    deliveries: [...new Set([...pieces, ...marks.flatMap((mark) => transferAt(reads, mark) ?? [])].map(({ cause }) => cause))],
+    deliveries: [
+      ...new Set(
+        [...pieces, ...marks.flatMap((mark) => transferAt(reads, mark) ?? [])].map(({ cause }) => cause),
+      ),
+    ],
     framing: isSplit
       ? msg('explain/split', 'read in pieces of {sizes} bytes', { sizes: abridge(sizes.join(' + '), 24) })
       : isJoined
         ? msg('explain/joined', 'read together with another write')
         : undefined,
-    obstacle: obstacles.onConnection(from.machine, to.machine, transferAt(writes, end) ?? first, arrival, earlier),
+    obstacle: obstacles.onConnection(
+      from.machine,
+      to.machine,
+      transferAt(writes, end) ?? first,
+      arrival,
+      earlier,
+    ),
   };
 }
 
@@ -299,11 +319,19 @@ function unsent({ trace }: Capture): (call: RecordedCall) => MessageAction[] {
   return (call) => {
     const { atNs, order, cause, lane, event, source, facts } = call;
     if (facts.description === undefined) return [];
-    const request = { atNs, order, cause, label: abridge(facts.description, requestLabelMax), deliveries: [] };
+    const request = {
+      atNs,
+      order,
+      cause,
+      label: abridge(facts.description, requestLabelMax),
+      deliveries: [],
+    };
     const events = [event < 0 ? Math.floor(order) : event];
     const operation = event >= 0 && { operation: trace.arg(event, 0) };
     const failure = failureOf(call);
-    return [{ kind: 'message', atNs, order, cause, lane, to: lane, events, source, request, failure, ...operation }];
+    return [
+      { kind: 'message', atNs, order, cause, lane, to: lane, events, source, request, failure, ...operation },
+    ];
   };
 }
 
@@ -362,9 +390,11 @@ function describeInvocation({ description, kind, key, value, expected }: EventJs
 
 /** The text of a `return` is JSON, or else the message of an error. */
 function describeResult(text: string, status: string): string {
-  if (!text.startsWith('{"') && text !== '{}') return status === 'ok' ? text.replace(/^null$/, 'absent') : text;
+  if (!text.startsWith('{"') && text !== '{}')
+    return status === 'ok' ? text.replace(/^null$/, 'absent') : text;
   const { description, value, ...rest } = JSON.parse(text) as EventJson;
-  if (typeof description === 'string') return description === 'unknown' ? 'no response in time' : compact(description);
+  if (typeof description === 'string')
+    return description === 'unknown' ? 'no response in time' : compact(description);
   if (value !== undefined) return value === null ? 'absent' : dataText(value);
   return Object.keys(rest).length === 0 ? status : `${status} ${compact(dataText(rest))}`;
 }
@@ -372,7 +402,13 @@ function describeResult(text: string, status: string): string {
 /** `carried` has the `invoke` events of the operations that are already known as messages on a connection. */
 function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet<unknown>): Action[] {
   const { trace, recorder } = capture;
-  const legKinds = ['requestSend', 'requestDeliver', 'responseSend', 'responseDeliver', 'requestDrop'] as const;
+  const legKinds = [
+    'requestSend',
+    'requestDeliver',
+    'responseSend',
+    'responseDeliver',
+    'requestDrop',
+  ] as const;
   const legEvents = legKinds.flatMap((kind) => eventsOfKind(trace, kind));
   const byOperation = groupBy(legEvents, (event) => trace.arg(event, 1));
   const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.arg(event, 0), event]));
@@ -382,7 +418,10 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
     const [events = [], returned] = [byOperation.get(operation), returns.get(operation)];
     const status = returned === undefined ? undefined : statusNames[trace.arg(returned, 1)];
     const text = describeInvocation(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as EventJson);
-    const result = returned === undefined ? '' : describeResult(trace.text(returned, argument('return', 'text')), status ?? '');
+    const result =
+      returned === undefined
+        ? ''
+        : describeResult(trace.text(returned, argument('return', 'text')), status ?? '');
     const ofKind = (kind: number): number[] => events.filter((event) => trace.kinds[event] === kind);
     const endOf = (send: number): number | undefined =>
       events.find((event) => trace.causes[event] === send && trace.lanes[event] === trace.arg(send, 0));
@@ -404,17 +443,21 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
     // A client may try several servers. Show the attempt that decided the outcome.
     const accepted = ofKind(Kind.responseDeliver).findLast((event) => event < (returned ?? 0));
     const answer =
-      status === 'unknown' || accepted === undefined ? ofKind(Kind.responseSend).at(-1) : trace.causes[accepted];
+      status === 'unknown' || accepted === undefined
+        ? ofKind(Kind.responseSend).at(-1)
+        : trace.causes[accepted];
     const send = ofKind(Kind.requestSend).findLast(
       (event) => answer === undefined || (event < answer && trace.arg(event, 0) === trace.lanes[answer]),
     );
     if (send === undefined) {
       const [call, outcome] = [abridge(text, requestLabelMax), abridge(result, responseLabelMax)];
-      const label = result === '' ? verbatim(call) : msg('explain/outcome', '{call}: {outcome}', { call, outcome });
+      const label =
+        result === '' ? verbatim(call) : msg('explain/outcome', '{call}: {outcome}', { call, outcome });
       return { kind: 'operation', ...base, events: own, label, isHit: status !== 'ok' };
     }
     const isAnswered = status !== 'unknown' && accepted !== undefined;
-    const response = answer === undefined ? undefined : leg(answer, isAnswered ? result : 'response', responseLabelMax);
+    const response =
+      answer === undefined ? undefined : leg(answer, isAnswered ? result : 'response', responseLabelMax);
     return {
       kind: 'message',
       ...base,
@@ -422,7 +465,8 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
       events: [...own, send, ...(answer === undefined ? [] : [answer])],
       request: leg(send, text, requestLabelMax),
       response,
-      failure: returned === undefined || isAnswered ? undefined : { ...momentOf(trace, returned), text: result },
+      failure:
+        returned === undefined || isAnswered ? undefined : { ...momentOf(trace, returned), text: result },
     };
   });
 }

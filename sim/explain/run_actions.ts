@@ -37,7 +37,9 @@ export class RunActions {
 
   constructor(capture: Capture) {
     const { services, trace } = capture;
-    const internal = new Set(services.flatMap(({ service, machines }) => (service.collapsed ? machines : [])));
+    const internal = new Set(
+      services.flatMap(({ service, machines }) => (service.collapsed ? machines : [])),
+    );
     const isShown = (action: Action): boolean =>
       action.kind === 'message'
         ? !internal.has(action.lane) || !internal.has(action.to)
@@ -72,7 +74,9 @@ export class RunActions {
   causeOf({ cause, order }: Pick<Action, 'cause' | 'order'>): Action | undefined {
     const { trace } = this.capture;
     for (let event = cause, hops = 0; event >= 0 && hops < hopsMax; event = trace.causes[event] as number) {
-      const found = this.byInput.get(`${trace.lanes[event]}:${event}`)?.findLast((each) => each.order < order);
+      const found = this.byInput
+        .get(`${trace.lanes[event]}:${event}`)
+        ?.findLast((each) => each.order < order);
       if (found !== undefined) return found.action;
       hops++;
     }
@@ -106,7 +110,17 @@ function localAction(
 // --- Logs
 
 /** Fields that JSON loggers add to every line. */
-const routineFields = new Set(['level', 'time', 'timestamp', 'pid', 'hostname', 'msg', 'message', 'name', 'v']);
+const routineFields = new Set([
+  'level',
+  'time',
+  'timestamp',
+  'pid',
+  'hostname',
+  'msg',
+  'message',
+  'name',
+  'v',
+]);
 
 function logActions(capture: Capture): LocalAction[] {
   const { world, info } = capture;
@@ -161,10 +175,16 @@ function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalActio
       const [start, error] = [trace.causes[event] as number, diskErrorNames[trace.arg(event, 1)] ?? ''];
       const origin = { cause: trace.causes[start] ?? -1, source: capture.recorder.sources.get(start) };
       if (error !== 'none')
-        add(msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }), { ...origin, isHit: true });
+        add(msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }), {
+          ...origin,
+          isHit: true,
+        });
       else {
         add(msg('explain/sync', 'has synced {file}', { file }), origin);
-        unsynced.set(lane, pending.filter((at) => actions[at]?.path !== path || (actions[at]?.order ?? 0) > start));
+        unsynced.set(
+          lane,
+          pending.filter((at) => actions[at]?.path !== path || (actions[at]?.order ?? 0) > start),
+        );
       }
     } else if (kind === Kind.rename) {
       const from = trace.text(event, 0);
@@ -174,12 +194,16 @@ function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalActio
       add(msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file, bytes: trace.arg(event, 1) }));
     else if (kind === Kind.remove) add(msg('explain/remove', 'removes {file}', { file }));
     else if (kind === Kind.diskFault)
-      add(msg('explain/disk-fault', '{fault} in {file}', { fault: trace.text(event, 0), file }), { isHit: true });
+      add(msg('explain/disk-fault', '{fault} in {file}', { fault: trace.text(event, 0), file }), {
+        isHit: true,
+      });
     else {
       const outcome = trace.text(event, argument('crash', 'text'));
       for (const at of outcome === '' ? [] : pending) {
         const write = actions[at] as LocalAction;
-        const label = msg('explain/unsynced', '{write}, not synced before the power loss', { write: write.label });
+        const label = msg('explain/unsynced', '{write}, not synced before the power loss', {
+          write: write.label,
+        });
         actions[at] = { ...write, label, isHit: true };
       }
       unsynced.delete(lane);
@@ -189,7 +213,9 @@ function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalActio
 }
 
 const fileKinds = new Set(
-  (['write', 'syncDone', 'rename', 'truncate', 'remove', 'diskFault', 'crash'] as const).map((name) => Kind[name]),
+  (['write', 'syncDone', 'rename', 'truncate', 'remove', 'diskFault', 'crash'] as const).map(
+    (name) => Kind[name],
+  ),
 );
 
 // --- Processes and services
@@ -217,16 +243,23 @@ function processActions(capture: Capture): LocalAction[] {
   return [
     ...boots,
     ...losses,
-    ...eventsOfKind(trace, 'stopped').map((event) => action(event, msg('explain/exits', 'exits with code 0'))),
+    ...eventsOfKind(trace, 'stopped').map((event) =>
+      action(event, msg('explain/exits', 'exits with code 0')),
+    ),
     ...failures.map((event) =>
-      action(event, msg('explain/fails', 'ends: {reason}', { reason: abridge(trace.text(event, 0), labelMax) })),
+      action(
+        event,
+        msg('explain/fails', 'ends: {reason}', { reason: abridge(trace.text(event, 0), labelMax) }),
+      ),
     ),
   ];
 }
 
 function serviceActions(capture: Capture): LocalAction[] {
   const { trace, recorder, world } = capture;
-  const elections = eventsOfKind(trace, 'role').filter((event) => roleNames[trace.arg(event, 0)] === 'leader');
+  const elections = eventsOfKind(trace, 'role').filter(
+    (event) => roleNames[trace.arg(event, 0)] === 'leader',
+  );
   return [
     ...elections.map((event) => {
       const [machine, term] = [world.nameOf(trace.lanes[event] as number), trace.arg(event, 1)];
@@ -236,6 +269,10 @@ function serviceActions(capture: Capture): LocalAction[] {
           : msg('explain/leads-term', '{machine} becomes the leader of term {term}', { machine, term });
       return localAction(capture, 'service', event, label);
     }),
-    ...recorder.serviceEvents.map((each) => ({ ...each, kind: 'service' as const, events: [Math.floor(each.order)] })),
+    ...recorder.serviceEvents.map((each) => ({
+      ...each,
+      kind: 'service' as const,
+      events: [Math.floor(each.order)],
+    })),
   ];
 }

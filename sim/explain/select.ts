@@ -39,7 +39,11 @@ export interface SelectionInput {
   /** The steps with which a service explains its own violation. */
   readonly given: readonly Action[];
   /** The passing run, and the first action of the failing run that differs from it. */
-  readonly passing?: { readonly run: RunActions; readonly episode: Episode; readonly differing?: Action | undefined };
+  readonly passing?: {
+    readonly run: RunActions;
+    readonly episode: Episode;
+    readonly differing?: Action | undefined;
+  };
 }
 
 /** The rows for actions and faults. With the violation, they fit one screen. */
@@ -115,11 +119,17 @@ class Selector {
     if (this.cited.length === 0) this.addReads();
     this.addValues();
     const episodes = this.rankEpisodes().slice(0, faultsMax);
-    if (given.length === 0) for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
+    if (given.length === 0)
+      for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
     if (this.cited.length + given.length === 0) this.addLastActions();
     if (given.length === 0) this.addServiceEvents(episodes);
     this.nominate(passing?.differing, Score.differing);
-    return { actions: this.best(rowsMax - episodes.length), evidence: this.evidence, episodes, endNs: this.endNs };
+    return {
+      actions: this.best(rowsMax - episodes.length),
+      evidence: this.evidence,
+      episodes,
+      endNs: this.endNs,
+    };
   }
 
   private nominate(action: Action | undefined, score: number): void {
@@ -203,12 +213,16 @@ class Selector {
     const seen = new Set<string>();
     const isUnusual = (action: Action): boolean => passing !== undefined && !usual.has(identityOf(action));
     const faultNs = (passing?.episode ?? episodes.at(-1))?.atNs ?? Infinity;
-    const repeated = read.find((action) => seen.size === seen.add(textOf(action)).size && action.atNs >= faultNs);
+    const repeated = read.find(
+      (action) => seen.size === seen.add(textOf(action)).size && action.atNs >= faultNs,
+    );
     const isRare = seen.size > read.length / 2;
     const mentioned = this.mentions(wordsOf(violation.message), read);
     const picks = [
       ...read.filter(isHit).slice(-2),
-      ...(repeated !== undefined && isRare ? [read.find((each) => textOf(each) === textOf(repeated)), repeated] : []),
+      ...(repeated !== undefined && isRare
+        ? [read.find((each) => textOf(each) === textOf(repeated)), repeated]
+        : []),
       ...mentioned.slice(-2),
       read.find(isUnusual),
       read.findLast(({ atNs }) => atNs <= faultNs),
@@ -243,9 +257,14 @@ class Selector {
 
   private addValues(): void {
     // Small numbers turn up everywhere, with different meanings.
-    const values = wordsOf(this.input.violation.message).filter((word) => word.length > 3 && !/^[\d.]+$/.test(word));
+    const values = wordsOf(this.input.violation.message).filter(
+      (word) => word.length > 3 && !/^[\d.]+$/.test(word),
+    );
     const names = this.run.capture.info.lanes.map(({ name }) => name);
-    for (const action of this.mentions(values.filter((word) => !names.includes(word)), this.actions))
+    for (const action of this.mentions(
+      values.filter((word) => !names.includes(word)),
+      this.actions,
+    ))
       this.nominate(action, Score.value);
   }
 
@@ -253,7 +272,8 @@ class Selector {
   private addLastActions(): void {
     const lanes = this.involvedLanes();
     const own = this.actions.filter(
-      (action) => !this.run.internalLanes.has(action.lane) && !isFirstStart(action) && action.kind !== 'service',
+      (action) =>
+        !this.run.internalLanes.has(action.lane) && !isFirstStart(action) && action.kind !== 'service',
     );
     for (const lane of new Set(own.map((action) => action.lane))) {
       const last = own.findLast((action) => action.lane === lane);
@@ -295,10 +315,16 @@ class Selector {
       victims[0];
     this.nominate(first, Score.hit - penalty);
     if (first !== undefined) {
-      const retry = this.actions.find((each) => each.order > first.order && identityOf(each) === identityOf(first) && !isHit(each));
-      if (first.kind === 'message' && first.failure !== undefined) this.nominate(retry, Score.retry - penalty);
+      const retry = this.actions.find(
+        (each) => each.order > first.order && identityOf(each) === identityOf(first) && !isHit(each),
+      );
+      if (first.kind === 'message' && first.failure !== undefined)
+        this.nominate(retry, Score.retry - penalty);
       for (const call of retry === undefined || !this.scores.has(retry) ? [first] : [first, retry])
-        for (const effect of this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane).slice(0, 2))
+        for (const effect of this.run
+          .childrenOf(call)
+          .filter(({ lane }) => lane !== call.lane)
+          .slice(0, 2))
           this.nominate(effect, Score.effect - penalty);
     }
     for (const lost of victims.filter(({ kind }) => kind !== 'message').slice(-3))
@@ -324,7 +350,8 @@ class Selector {
     const isRelated = (event: Action): boolean => wordsIn(event).some((word) => ids.has(word));
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
     // The first changes after a fault are likely to be its doing.
-    for (const event of events.slice(0, 2)) this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));
+    for (const event of events.slice(0, 2))
+      this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));
   }
 
   /** Fills the rows. Of the actions that merely repeat one another, only the best is shown. */
@@ -333,7 +360,8 @@ class Selector {
     const shapes = new Set<string>();
     let left = rows;
     for (const [action, score] of [...this.scores].sort(([a, x], [b, y]) => y - x || b.order - a.order)) {
-      const cost = action.kind === 'message' && action.failure !== undefined && action.to !== action.lane ? 2 : 1;
+      const cost =
+        action.kind === 'message' && action.failure !== undefined && action.to !== action.lane ? 2 : 1;
       const isRepetition = score < Score.effect && shapes.has(shapeOf(action));
       if (score < Score.min || isRepetition || (cost > left && score < Score.differing)) continue;
       shapes.add(shapeOf(action));
@@ -359,7 +387,9 @@ function hits(episode: Episode, action: Action): boolean {
   const { atNs, endNs = Infinity, lanes, targets, isOnLinks } = episode;
   if (action.kind !== 'message') return !isOnLinks && targets.includes(action.lane) && action.atNs <= endNs;
   const isPlaced = isOnLinks
-    ? lanes.length === 0 || (lanesOf(action).every((lane) => lanes.includes(lane)) && lanesOf(action).some((lane) => targets.includes(lane)))
+    ? lanes.length === 0 ||
+      (lanesOf(action).every((lane) => lanes.includes(lane)) &&
+        lanesOf(action).some((lane) => targets.includes(lane)))
     : lanesOf(action).some((lane) => targets.includes(lane));
   const lastLeg = action.response ?? action.request;
   const doneNs = action.failure?.atNs ?? lastLeg.arrival?.atNs ?? lastLeg.atNs + inFlightNs;
@@ -375,7 +405,8 @@ function wordsOf(text: string): string[] {
 }
 
 function wordsIn(action: Action): string[] {
-  const bodies = action.kind === 'message' ? [action.request, action.response].map((leg) => leg?.payload?.body) : [];
+  const bodies =
+    action.kind === 'message' ? [action.request, action.response].map((leg) => leg?.payload?.body) : [];
   return wordsOf([textOf(action), outcomeOf(action), ...bodies].join(' '));
 }
 

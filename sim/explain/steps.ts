@@ -37,7 +37,8 @@ export class Columns {
       if (!columns.has(name)) columns.set(name, { name, lanes: group?.machines ?? [lane] });
     }
     // Clients come first. Otherwise the order of first appearance keeps most arrows short.
-    const rank = ({ lanes: [lane = 0] }: ExplanationColumn): number => (info.lanes[lane]?.kind === 'client' ? 0 : 1);
+    const rank = ({ lanes: [lane = 0] }: ExplanationColumn): number =>
+      info.lanes[lane]?.kind === 'client' ? 0 : 1;
     this.list = [...columns.values()].sort((a, b) => rank(a) - rank(b));
   }
 
@@ -71,7 +72,11 @@ export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): Mess
   const atNs = Math.round(arrivedNs / 1e6) * 1e6;
   if (obstacle === undefined) return { status: 'delivered', arrivedNs, ...(framing && { note: framing }) };
   if (arrivedNs <= endNs)
-    return { status: 'delayed', arrivedNs, note: msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }) };
+    return {
+      status: 'delayed',
+      arrivedNs,
+      note: msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }),
+    };
   const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });
   return { status: 'lost', arrivedNs, note };
 }
@@ -105,7 +110,12 @@ export function layOut(
 
 function baseOf({ evidence, excerptOf }: Layout, action: Action) {
   const { atNs, events, source } = action;
-  return { atNs, events, ...(evidence.has(action) && { isEvidence: true }), ...(source && { source: excerptOf(source) }) };
+  return {
+    atNs,
+    events,
+    ...(evidence.has(action) && { isEvidence: true }),
+    ...(source && { source: excerptOf(source) }),
+  };
 }
 
 function localStep(layout: Layout, action: Action): PlacedStep {
@@ -122,18 +132,28 @@ function localStep(layout: Layout, action: Action): PlacedStep {
   // In a column for several machines, the label must name the machine.
   const isShared = kind === 'process' && (layout.columns.list[column]?.lanes.length ?? 0) > 1;
   const machine = layout.capture.world.nameOf(lane);
-  const label = isShared ? msg('explain/on-machine', '{machine} {what}', { machine, what: action.label }) : action.label;
-  return { order, action, step: { kind, ...base, label, ...(text !== undefined && { text }), ...(fields && { fields }) } };
+  const label = isShared
+    ? msg('explain/on-machine', '{machine} {what}', { machine, what: action.label })
+    : action.label;
+  return {
+    order,
+    action,
+    step: { kind, ...base, label, ...(text !== undefined && { text }), ...(fields && { fields }) },
+  };
 }
 
 function outcomeLabel(call: string, outcome: string): StructuredMessage {
-  return msg('explain/outcome', '{call}: {outcome}', { call: abridge(call, 32), outcome: abridge(outcome, 60) });
+  return msg('explain/outcome', '{call}: {outcome}', {
+    call: abridge(call, 32),
+    outcome: abridge(outcome, 60),
+  });
 }
 
 function messageSteps(layout: Layout, action: MessageAction, starts: readonly number[]): PlacedStep[] {
   const { columns, endNs } = layout;
   const { order, request, failure } = action;
-  const response = action.response !== undefined && action.response.atNs <= endNs ? action.response : undefined;
+  const response =
+    action.response !== undefined && action.response.atNs <= endNs ? action.response : undefined;
   const [from, to] = [columns.of(action.lane), columns.of(action.to)];
   const base = {
     kind: 'message' as const,
@@ -144,19 +164,27 @@ function messageSteps(layout: Layout, action: MessageAction, starts: readonly nu
   const reply = response && { label: verbatim(response.label), fate: fateOf(response, endNs) };
   const isApart =
     response !== undefined &&
-    (starts.some((other) => other > order && other < response.order) || (failure?.order ?? Infinity) < response.order);
+    (starts.some((other) => other > order && other < response.order) ||
+      (failure?.order ?? Infinity) < response.order);
   const first = { ...base, from, to, label: verbatim(request.label), fate: fateOf(request, endNs) };
   const steps: PlacedStep[] = [{ order, action, step: { ...first, ...(reply && !isApart && { reply }) } }];
   if (reply !== undefined && isApart) {
     const { source: _, ...rest } = base;
     const source = response.source && { source: layout.excerptOf(response.source) };
     const step = { ...rest, ...source, ...reply, from: to, to: from, atNs: response.atNs };
-    const isRoutine = reply.fate.status === 'delivered' && failure === undefined && !layout.evidence.has(action);
+    const isRoutine =
+      reply.fate.status === 'delivered' && failure === undefined && !layout.evidence.has(action);
     steps.push({ order: response.order, action, step, isRoutine });
   }
   if (failure !== undefined && failure.atNs <= endNs) {
     const label = outcomeLabel(request.label.replace(/ [{[].*/, ''), failure.text);
-    const step = { kind: 'operation' as const, ...baseOf(layout, action), column: from, atNs: failure.atNs, label };
+    const step = {
+      kind: 'operation' as const,
+      ...baseOf(layout, action),
+      column: from,
+      atNs: failure.atNs,
+      label,
+    };
     steps.push({ order: failure.order, action, step });
   }
   return steps;

@@ -28,7 +28,9 @@ export function findWindow(
 ): FaultWindow | undefined {
   const trials = [{ atNs, fails: true }];
   const search = (direction: number, count: number): number => {
-    const times = offsetsMs.map((ms) => atNs + direction * ms * nsPerMs).filter((ns) => ns > 0 && ns < lastNs);
+    const times = offsetsMs
+      .map((ms) => atNs + direction * ms * nsPerMs)
+      .filter((ns) => ns > 0 && ns < lastNs);
     let [failing, other] = [-1, times.length];
     for (let left = count; left > 0 && other - failing > 1; left--) {
       const middle = (failing + other) >> 1;
@@ -47,10 +49,16 @@ export function findWindow(
   const [failing, others] = [timesThat(true), timesThat(false)];
   const label =
     others.length === 0
-      ? msg('explain/window-open', 'The failure occurs with this fault at every time tried: {failing}.', { failing })
-      : msg('explain/window', 'The failure occurs with this fault at {failing}, but not at {others}. No other time was tried.', {
+      ? msg('explain/window-open', 'The failure occurs with this fault at every time tried: {failing}.', {
           failing,
-          others,
-        });
+        })
+      : msg(
+          'explain/window',
+          'The failure occurs with this fault at {failing}, but not at {others}. No other time was tried.',
+          {
+            failing,
+            others,
+          },
+        );
   return { fault, fromNs, toNs, trials, label };
 }

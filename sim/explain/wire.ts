@@ -195,7 +195,13 @@ function grpcMessages(frames: readonly Frame[]): WireMessage[] {
     while (pending.length >= grpcPrefixBytes) {
       const size = grpcPrefixBytes + bigEndian(pending, 1, 4);
       if (pending.length < size) break;
-      messages.push({ start, end: frame.end, marks: [], title: '', body: pending.slice(grpcPrefixBytes, size) });
+      messages.push({
+        start,
+        end: frame.end,
+        marks: [],
+        title: '',
+        body: pending.slice(grpcPrefixBytes, size),
+      });
       [pending, start] = [pending.slice(size), frame.start];
     }
   }

@@ -53,19 +53,19 @@ export function sendHttp(
     body,
   ];
   let received = '';
-  const { machine, world: { recorder } } = host;
+  const {
+    machine,
+    world: { recorder },
+  } = host;
   const socket = host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) });
   recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: socket.local.port });
-  const stream = new TcpStream(
-    socket,
-    {
-      onData(bytes) {
-        if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
-        received += fromBytes(bytes);
-      },
-      onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
+  const stream = new TcpStream(socket, {
+    onData(bytes) {
+      if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
+      received += fromBytes(bytes);
     },
-  );
+    onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
+  });
   stream.write(toBytes(fromText(lines.join('\r\n'))));
   return () => stream.close();
 }

@@ -21,7 +21,11 @@ import type { World } from './world.ts';
 const modelStepsMax = 5_000_000;
 
 /** Calls a property's function. If it fails, a recorder keeps what it read. */
-function evaluateProperty({ logs, recorder }: World, id: string, call: () => unknown): ReturnType<typeof evaluate> {
+function evaluateProperty(
+  { logs, recorder }: World,
+  id: string,
+  call: () => unknown,
+): ReturnType<typeof evaluate> {
   if (recorder !== null) recorder.reads = [];
   const result = evaluate(call, logs);
   if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
@@ -71,7 +75,9 @@ export function watchLiveness(
       guarantee: 'It holds before its deadline, once the faults are healed.',
     };
     const poll = (): Failure | undefined => {
-      const failure = pending.has(name) ? firstFailure(world, property.id, () => asFinding(holds(state))) : undefined;
+      const failure = pending.has(name)
+        ? firstFailure(world, property.id, () => asFinding(holds(state)))
+        : undefined;
       if (failure === undefined) pending.delete(name);
       return failure;
     };

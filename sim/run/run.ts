@@ -148,7 +148,8 @@ export class Run {
     checkRequest(request, primary);
     const worldSeed = worldSeedOf(request);
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
-    if (request.capture !== undefined) world.recorder = new Recorder(world.trace, request.capture === 'sources');
+    if (request.capture !== undefined)
+      world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
     this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;

@@ -90,7 +90,9 @@ class Redactor {
       );
     const isPairList = name === 'headers' || name === 'fields';
     return value.map((each) =>
-      isPairList && Array.isArray(each) ? [each[0], this.value(each[1], `${each[0]}`)] : this.value(each, name),
+      isPairList && Array.isArray(each)
+        ? [each[0], this.value(each[1], `${each[0]}`)]
+        : this.value(each, name),
     );
   }
 
@@ -128,11 +130,15 @@ export function redactRun({ info, trace }: RunFile): RunFile {
     if (trace.kinds[event] === Kind.fault) faultTexts.add(trace.arg(event, 0));
   // A trigger may quote a log line, of which a replay needs only the first word.
   const redactFault = (fault: ScheduledFault): ScheduledFault =>
-    fault.trigger === undefined ? fault : { ...fault, trigger: redactor.value(fault.trigger) as FaultTrigger };
+    fault.trigger === undefined
+      ? fault
+      : { ...fault, trigger: redactor.value(fault.trigger) as FaultTrigger };
   const redactAll = () => ({
     fields: { ...(redactor.value(shown) as object), faultSchedule: info.faultSchedule.map(redactFault) },
     strings: trace.strings.map((text, id) =>
-      faultTexts.has(id) ? JSON.stringify(redactFault(JSON.parse(text) as ScheduledFault)) : redactor.text(text),
+      faultTexts.has(id)
+        ? JSON.stringify(redactFault(JSON.parse(text) as ScheduledFault))
+        : redactor.text(text),
     ),
   });
   redactAll();

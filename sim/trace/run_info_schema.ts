@@ -59,7 +59,12 @@ export const loadSchema = arrayOf(
 
 const pairs = arrayOf(z.tuple([text, text]));
 const excerpt = sourceLine.extend({ firstLine: count, lines: arrayOf(text) });
-const payload = z.object({ title: text, headers: pairs.optional(), body: text.optional(), isTruncated: flag.optional() });
+const payload = z.object({
+  title: text,
+  headers: pairs.optional(),
+  body: text.optional(),
+  isTruncated: flag.optional(),
+});
 const fate = z.object({
   status: z.enum(['delivered', 'delayed', 'lost']),
   arrivedNs: count.optional(),
@@ -88,7 +93,12 @@ const step = z.discriminatedUnion('kind', [
     text: text.optional(),
     fields: pairs.optional(),
   }),
-  stepBase.extend({ kind: z.literal('fault'), fault: count, columns: arrayOf(count), endNs: count.optional() }),
+  stepBase.extend({
+    kind: z.literal('fault'),
+    fault: count,
+    columns: arrayOf(count),
+    endNs: count.optional(),
+  }),
   stepBase.extend({ kind: z.literal('violation'), column: count.optional() }),
 ]);
 
@@ -97,7 +107,9 @@ const explanation = z.object({
   seed: name,
   violation: violationSchema,
   guarantee: text,
-  faults: arrayOf(z.object({ kind: name, label: message, atNs: count, endNs: count.optional(), event: count })),
+  faults: arrayOf(
+    z.object({ kind: name, label: message, atNs: count, endNs: count.optional(), event: count }),
+  ),
   shrunk: z.object({ faultsBefore: count, isMinimal: flag }).optional(),
   columns: arrayOf(z.object({ name, lanes: arrayOf(count) })),
   steps: arrayOf(step),
@@ -124,7 +136,14 @@ const detail = z.object({
   events: z.record(
     text,
     z
-      .object({ source: count, to: count, request: payload, requestFate: fate, response: payload, responseFate: fate })
+      .object({
+        source: count,
+        to: count,
+        request: payload,
+        requestFate: fate,
+        response: payload,
+        responseFate: fate,
+      })
       .partial(),
   ),
   sources: arrayOf(excerpt),

@@ -188,7 +188,8 @@ export class TcpSocket {
     const count = Math.min(bytes.length, this.writableBytes);
     this.bufferedBytes += count;
     this.isBlocked = count < bytes.length;
-    if (count > 0) this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
+    if (count > 0)
+      this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
     for (let at = 0; at < count; at += segmentBytesMax)
       this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
     this.probeWindow();

@@ -53,7 +53,21 @@ export {
 } from '../../run/clients.ts';
 export type { CallDescription, MessageDescription } from '../../run/service.ts';
 export type {
-  AlignedRow, ExplainedFault, Explanation, ExplanationColumn, FaultStep, FaultWindow, LocalStep, MessageFate, MessageStep, PassingRun, Payload, SourceExcerpt, Step, StepBase, ViolationStep,
+  AlignedRow,
+  ExplainedFault,
+  Explanation,
+  ExplanationColumn,
+  FaultStep,
+  FaultWindow,
+  LocalStep,
+  MessageFate,
+  MessageStep,
+  PassingRun,
+  Payload,
+  SourceExcerpt,
+  Step,
+  StepBase,
+  ViolationStep,
 } from '../../trace/explanation.ts';
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
 export type { ArbitraryValue, InputArbitrary } from '../../run/input.ts';

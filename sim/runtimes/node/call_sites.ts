@@ -66,7 +66,8 @@ export function withCallSite(call: NamedCall, stackOf: (error: Error) => string)
 function findCallSite(stackOf: (error: Error) => string): string | undefined {
   for (let origin: Origin | undefined = originHere(framesPerCall); origin; origin = origin.parent) {
     if (origin.frame === undefined)
-      origin.frame = userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
+      origin.frame =
+        userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
     if (origin.frame !== null) return `    ${origin.frame}`;
   }
   return undefined;

@@ -36,7 +36,10 @@ const descriptionLengthMax = 200;
  * that ignores all but its first invocation.
  */
 function beginCall(description: string): EndCall {
-  const { system: { send }, spec } = current();
+  const {
+    system: { send },
+    spec,
+  } = current();
   const key = ++callCount;
   let isPending = true;
   send.beginOperation(key, description.slice(0, descriptionLengthMax));
@@ -65,9 +68,14 @@ function linkToSocket({ addFacts }: EndCall, socket: Socket | null): void {
 /** Tells the recorder which stream carries an HTTP/2 call, and its headers. */
 function linkToStream({ addFacts }: EndCall, stream: http2.ClientHttp2Stream): void {
   if (addFacts === undefined) return;
-  const listOf = (headers: object): HeaderList => Object.entries(headers).map(([name, value]) => [name, String(value)]);
+  const listOf = (headers: object): HeaderList =>
+    Object.entries(headers).map(([name, value]) => [name, String(value)]);
   const link = (): void =>
-    addFacts({ port: stream.session?.socket.localPort ?? '', stream: stream.id ?? 0, requestHeaders: listOf(stream.sentHeaders) });
+    addFacts({
+      port: stream.session?.socket.localPort ?? '',
+      stream: stream.id ?? 0,
+      requestHeaders: listOf(stream.sentHeaders),
+    });
   if (stream.pending) stream.once('ready', link);
   else link();
   const onHeaders = (headers: object): void => addFacts({ responseHeaders: listOf(headers) });

@@ -24,7 +24,9 @@ export function readProjectFile({ file, package: name }: SourceFile): string | u
   // Unnamed packages may have files of the same name. The newest is the one that is running.
   const [path] = paths.at(-1) ?? [];
   try {
-    return path === undefined ? undefined : readFileSync(path.startsWith('file:') ? fileURLToPath(path) : path, 'utf8');
+    return path === undefined
+      ? undefined
+      : readFileSync(path.startsWith('file:') ? fileURLToPath(path) : path, 'utf8');
   } catch {
     return undefined;
   }

@@ -48,7 +48,12 @@ export class RemoteProcess implements WorldCalls {
       incarnation,
       randomPath: `${random.path}/${incarnation}`,
       executable,
-      capture: recorder === null ? undefined : recorder.hasSources && !('builtIn' in executable) ? 'sources' : 'messages',
+      capture:
+        recorder === null
+          ? undefined
+          : recorder.hasSources && !('builtIn' in executable)
+            ? 'sources'
+            : 'messages',
     });
   }
 

@@ -183,7 +183,8 @@ function recorderCalls({ world, machine }: ProcessHost) {
       const call = calls.get(key);
       if (call !== undefined) world.recorder?.addFacts(machine, call, facts);
     },
-    addServiceEvent: (description: StructuredMessage): void => world.addServiceEvent(machine.number, description),
+    addServiceEvent: (description: StructuredMessage): void =>
+      world.addServiceEvent(machine.number, description),
   };
 }
 

@@ -25,11 +25,9 @@ import type { Violation } from '../../trace/violation.ts';
 const listedMax = 3;
 const leaderRole = roleNames.indexOf('leader');
 const appendResponse = messageTypeNames.indexOf('MsgAppResp');
-const [sendType, sendIndex, sendReject] = ['type', 'index', 'reject'].map((name) => argument('send', name)) as [
-  number,
-  number,
-  number,
-];
+const [sendType, sendIndex, sendReject] = ['type', 'index', 'reject'].map((name) =>
+  argument('send', name),
+) as [number, number, number];
 
 /** Returns the steps behind a violation, or null if the violated property is not one of etcd's. */
 export function explainViolation(
@@ -39,14 +37,21 @@ export function explainViolation(
   violation: Violation,
 ): ServiceStep[] | null {
   const { id } = violation;
-  const isOwn = /^(?:etcd|raft|storage|lease|watch|auth)\//.test(id) || (hasOwnClients && !/^(?:process|scenario|always|eventually)\//.test(id));
+  const isOwn =
+    /^(?:etcd|raft|storage|lease|watch|auth)\//.test(id) ||
+    (hasOwnClients && !/^(?:process|scenario|always|eventually)\//.test(id));
   if (!isOwn) return null;
   const events = new MemberEvents(world, members, violation);
   const patterns = [
     () => [...lostWrite(events), ...leaseHandover(events), ...staleRead(events)],
-    ...[earlyCommit, missingEntry, twoLeaders, wrongWatch, leaderless, badRecovery].map((each) => () => each(events)),
+    ...[earlyCommit, missingEntry, twoLeaders, wrongWatch, leaderless, badRecovery].map(
+      (each) => () => each(events),
+    ),
   ];
-  const steps = patterns.reduce((found: ServiceStep[], pattern) => (found.length > 0 ? found : pattern()), []);
+  const steps = patterns.reduce(
+    (found: ServiceStep[], pattern) => (found.length > 0 ? found : pattern()),
+    [],
+  );
   return steps.filter(({ event }, at) => steps.findIndex((each) => each.event === event) === at);
 }
 
@@ -114,8 +119,12 @@ class MemberEvents {
   /** The last time up to `upTo` that a member appended the entry at `index`, or -1. */
   appendOf(lane: number, index: number, upTo: number): number {
     const { trace } = this;
-    const covers = (event: number): boolean => trace.arg(event, 0) <= index && index < trace.arg(event, 0) + trace.arg(event, 1);
-    return this.all('append').findLast((event) => event <= upTo && this.laneOf(event) === lane && covers(event)) ?? -1;
+    const covers = (event: number): boolean =>
+      trace.arg(event, 0) <= index && index < trace.arg(event, 0) + trace.arg(event, 1);
+    return (
+      this.all('append').findLast((event) => event <= upTo && this.laneOf(event) === lane && covers(event)) ??
+      -1
+    );
   }
 
   /** Whether the member completed a WAL sync before `end` that it started no earlier than the append. */
@@ -153,7 +162,9 @@ class MemberEvents {
   }
 
   elected(event: number): ServiceStep[] {
-    return step(event, () => msg('etcd-step/elected', 'is elected leader of term {term}', { term: this.trace.arg(event, 1) }));
+    return step(event, () =>
+      msg('etcd-step/elected', 'is elected leader of term {term}', { term: this.trace.arg(event, 1) }),
+    );
   }
 }
 
@@ -176,12 +187,16 @@ const commits = (index: number) => msg('etcd-step/commits', 'counts entry {index
 /** Finds the latest restarts after which a member lacked an entry that it had acknowledged. */
 function lostWrite(events: MemberEvents): ServiceStep[] {
   const { trace, last, invokes } = events;
-  const first = invokes.length > 0 ? Math.min(...invokes) : (events.all('crash').findLast((event) => event <= last) ?? 0);
+  const first =
+    invokes.length > 0 ? Math.min(...invokes) : (events.all('crash').findLast((event) => event <= last) ?? 0);
   const restarts = events.all('recovered').flatMap((start) => {
     const lane = events.laneOf(start);
     const crash = events.lastOn('crash', lane, start);
     if (start < first || start > last || crash < 0) return [];
-    const index = trace.arg(start, argument('recovered', 'entries')) + trace.arg(start, argument('recovered', 'snapshot')) + 1;
+    const index =
+      trace.arg(start, argument('recovered', 'entries')) +
+      trace.arg(start, argument('recovered', 'snapshot')) +
+      1;
     const append = events.appendOf(lane, index, crash);
     const ack = append < 0 ? -1 : events.acknowledgement(append, crash, index);
     if (ack < 0) return [];
@@ -191,7 +206,10 @@ function lostWrite(events: MemberEvents): ServiceStep[] {
     return [
       [
         { event: ack, label },
-        { event: start, label: msg('etcd-step/starts-without', 'starts again, without entry {index}', { index }) },
+        {
+          event: start,
+          label: msg('etcd-step/starts-without', 'starts again, without entry {index}', { index }),
+        },
       ],
     ];
   });
@@ -204,7 +222,9 @@ function lostWrite(events: MemberEvents): ServiceStep[] {
 function staleRead(events: MemberEvents): ServiceStep[] {
   const { trace, members, returned, violation } = events;
   const [invoke = -1] = events.invokes;
-  const response = events.all('responseSend').findLast((event) => event < returned && trace.arg(event, 1) === violation.operations[0]);
+  const response = events
+    .all('responseSend')
+    .findLast((event) => event < returned && trace.arg(event, 1) === violation.operations[0]);
   if (response === undefined) return [];
   const lane = events.laneOf(response);
   const applied = Math.max(
@@ -217,8 +237,15 @@ function staleRead(events: MemberEvents): ServiceStep[] {
   const term = events.valueOn('role', lane, response, 1);
   const label =
     events.valueOn('role', lane, response, 0) === leaderRole
-      ? msg('etcd-step/stale-leader', 'still leads term {term}, and responds from entry {applied} while {commit} is committed', { term, applied, commit })
-      : msg('etcd-step/stale-member', 'responds from entry {applied} while {commit} is committed', { applied, commit });
+      ? msg(
+          'etcd-step/stale-leader',
+          'still leads term {term}, and responds from entry {applied} while {commit} is committed',
+          { term, applied, commit },
+        )
+      : msg('etcd-step/stale-member', 'responds from entry {applied} while {commit} is committed', {
+          applied,
+          commit,
+        });
   const newer = events.elections.findLast((event) => event < invoke && trace.arg(event, 1) > term);
   return [...events.elected(newer ?? -1), { event: response, label }];
 }
@@ -234,7 +261,9 @@ function earlyCommit(events: MemberEvents): ServiceStep[] {
     if (append < 0 || events.isSynced(append, commit)) return [];
     const ack = events.acknowledgement(append, commit, index);
     return ack < 0
-      ? step(append, () => msg('etcd-step/unsynced', 'appends entry {index}, which is not yet on its disk', { index }))
+      ? step(append, () =>
+          msg('etcd-step/unsynced', 'appends entry {index}, which is not yet on its disk', { index }),
+        )
       : step(ack, () => acknowledgesEarly(index));
   });
   return [...early.slice(0, listedMax), ...step(commit, () => commits(index))];
@@ -245,30 +274,53 @@ function votesFor(events: MemberEvents, elected: number): ServiceStep[] {
   const [lane, term] = [events.laneOf(elected), trace.arg(elected, 1)];
   return events
     .all('vote')
-    .filter((event) => event < elected && events.laneOf(event) !== lane && trace.arg(event, 0) === term && trace.arg(event, 1) === lane)
+    .filter(
+      (event) =>
+        event < elected &&
+        events.laneOf(event) !== lane &&
+        trace.arg(event, 0) === term &&
+        trace.arg(event, 1) === lane,
+    )
     .slice(0, listedMax)
     .map((event) => ({
       event,
-      label: msg('etcd-step/votes', 'votes for {candidate} in term {term}', { candidate: events.nameOf(lane), term }),
+      label: msg('etcd-step/votes', 'votes for {candidate} in term {term}', {
+        candidate: events.nameOf(lane),
+        term,
+      }),
     }));
 }
 
 function missingEntry(events: MemberEvents): ServiceStep[] {
   const { index, commit, blamed } = events;
   const elected = events.elections.findLast((event) => events.laneOf(event) === blamed);
-  if (commit < 0 || elected === undefined || events.violation.messageId !== 'raft/leader-lacks-entry') return [];
+  if (commit < 0 || elected === undefined || events.violation.messageId !== 'raft/leader-lacks-entry')
+    return [];
   const term = events.trace.arg(elected, 1);
   const appended = events.appendOf(events.laneOf(commit), index, commit);
-  const [entryTerm, commitTerm] = [events.trace.arg(appended, 2), events.valueOn('role', events.laneOf(commit), commit, 1)];
+  const [entryTerm, commitTerm] = [
+    events.trace.arg(appended, 2),
+    events.valueOn('role', events.laneOf(commit), commit, 1),
+  ];
   const isEarlier = appended >= 0 && entryTerm < commitTerm;
   return [
     ...step(commit, () =>
       isEarlier
-        ? msg('etcd-step/commits-earlier', 'in term {commitTerm}, counts entry {index} of an earlier term as committed', { commitTerm, index })
+        ? msg(
+            'etcd-step/commits-earlier',
+            'in term {commitTerm}, counts entry {index} of an earlier term as committed',
+            { commitTerm, index },
+          )
         : commits(index),
     ),
     ...votesFor(events, elected),
-    { event: elected, label: msg('etcd-step/elected-without', 'is elected leader of term {term}, without entry {index}', { term, index }) },
+    {
+      event: elected,
+      label: msg('etcd-step/elected-without', 'is elected leader of term {term}, without entry {index}', {
+        term,
+        index,
+      }),
+    },
   ];
 }
 
@@ -282,7 +334,9 @@ function twoLeaders(events: MemberEvents): ServiceStep[] {
 
 function installs({ trace }: MemberEvents, event: number): ServiceStep[] {
   return step(event, () =>
-    msg('etcd-step/installs', "replaces its state with the leader's snapshot at entry {index}", { index: trace.arg(event, 0) }),
+    msg('etcd-step/installs', "replaces its state with the leader's snapshot at entry {index}", {
+      index: trace.arg(event, 0),
+    }),
   );
 }
 
@@ -291,33 +345,63 @@ function badRecovery(events: MemberEvents): ServiceStep[] {
   const { trace, blamed: lane } = events;
   const end = Math.max(events.lastOn('crash', lane), events.lastOn('stopped', lane));
   const lifeBefore = events.lastOn('boot', lane, end);
-  const since = (kind: KindName, after = lifeBefore): number => (events.lastOn(kind, lane) > after ? events.lastOn(kind, lane) : -1);
+  const since = (kind: KindName, after = lifeBefore): number =>
+    events.lastOn(kind, lane) > after ? events.lastOn(kind, lane) : -1;
   const [fault, start, failed] = [since('diskFault'), end < 0 ? -1 : since('boot', end), since('failed')];
   const vote = end < 0 ? -1 : events.lastOn('vote', lane, end);
   const sectors = trace.kinds[end] === Kind.crash ? trace.arg(end, argument('crash', 'droppedSectors')) : 0;
   const steps = [
-    ...step(fault, () => msg('explain/disk-fault', '{fault} in {file}', { fault: trace.text(fault, 0), file: `/${trace.text(fault, 1)}` })),
+    ...step(fault, () =>
+      msg('explain/disk-fault', '{fault} in {file}', {
+        fault: trace.text(fault, 0),
+        file: `/${trace.text(fault, 1)}`,
+      }),
+    ),
     ...installs(events, since('snapshotInstalled')),
     ...step(/vote|term/.test(events.violation.messageId) ? vote : -1, () =>
-      msg('etcd-step/votes', 'votes for {candidate} in term {term}', { candidate: events.nameOf(trace.arg(vote, 1)), term: trace.arg(vote, 0) }),
+      msg('etcd-step/votes', 'votes for {candidate} in term {term}', {
+        candidate: events.nameOf(trace.arg(vote, 1)),
+        term: trace.arg(vote, 0),
+      }),
     ),
-    ...step(sectors > 0 ? end : -1, () => msg('explain/lost-data', 'loses unsynced data (sectors of {outcome})', { outcome: trace.text(end, argument('crash', 'text')) })),
+    ...step(sectors > 0 ? end : -1, () =>
+      msg('explain/lost-data', 'loses unsynced data (sectors of {outcome})', {
+        outcome: trace.text(end, argument('crash', 'text')),
+      }),
+    ),
     ...step(start, () => msg('etcd-step/starts', 'starts again, from what its disk has')),
   ];
-  return steps.length === 0 ? [] : [...steps, ...step(failed, () => msg('explain/fails', 'ends: {reason}', { reason: trace.text(failed, 0) }))];
+  return steps.length === 0
+    ? []
+    : [
+        ...steps,
+        ...step(failed, () => msg('explain/fails', 'ends: {reason}', { reason: trace.text(failed, 0) })),
+      ];
 }
 
 function wrongWatch(events: MemberEvents): ServiceStep[] {
   const { trace, violation, last } = events;
   const parts = partsOf(violation);
-  const { id, watch = id, client } = parts.find(({ messageId }) => messageId === 'watch/id-and-client')?.fields ?? violation.fields;
+  const {
+    id,
+    watch = id,
+    client,
+  } = parts.find(({ messageId }) => messageId === 'watch/id-and-client')?.fields ?? violation.fields;
   if (typeof watch !== 'number') return [];
-  const news = events.all('watched').filter((event) => event <= last && trace.arg(event, 0) === watch && events.nameOf(events.laneOf(event)) === client);
+  const news = events
+    .all('watched')
+    .filter(
+      (event) =>
+        event <= last && trace.arg(event, 0) === watch && events.nameOf(events.laneOf(event)) === client,
+    );
   if (news.length === 0) return [];
   // The last change that the violation mentions is the one that the watch missed or misreported.
-  const revision = Number(parts.findLast(({ messageId }) => messageId === 'watch/change')?.fields['revision']);
+  const revision = Number(
+    parts.findLast(({ messageId }) => messageId === 'watch/change')?.fields['revision'],
+  );
   const made = events.all('apply').find((event) => trace.arg(event, 1) >= revision) ?? -1;
-  const kindOf = (event: number): unknown => (JSON.parse(trace.text(event, argument('watched', 'text'))) as { kind?: string }).kind;
+  const kindOf = (event: number): unknown =>
+    (JSON.parse(trace.text(event, argument('watched', 'text'))) as { kind?: string }).kind;
   const lastSince = (kind: KindName, where: (event: number) => boolean): number =>
     events.all(kind).findLast((event) => made >= 0 && event > made && event <= last && where(event)) ?? -1;
   const compaction = lastSince('invoke', (event) => trace.text(event, 3).includes('"compact"'));
@@ -326,7 +410,10 @@ function wrongWatch(events: MemberEvents): ServiceStep[] {
     ...step(made, () => msg('etcd-step/applies', 'is the first to apply revision {revision}', { revision })),
     ...step(news[0] ?? -1, () => msg('etcd-step/watch-opens', 'opens watch {watch}', { watch })),
     ...step(compaction, () => msg('etcd-step/compacts', 'requests a compaction')),
-    ...installs(events, lastSince('snapshotInstalled', () => true)),
+    ...installs(
+      events,
+      lastSince('snapshotInstalled', () => true),
+    ),
     ...step(news.findLast((event) => kindOf(event) === 'resumed') ?? -1, () =>
       msg('etcd-step/watch-resumes', 'resumes watch {watch} on a new connection', { watch }),
     ),
@@ -345,20 +432,31 @@ function leaderless(events: MemberEvents): ServiceStep[] {
   const elected = events.elections.at(-1);
   const hasNoLeader = partsOf(events.violation).some(({ messageId }) => messageId.endsWith('/no-leader'));
   if (!hasNoLeader || elected === undefined) return [];
-  const later = (kind: KindName): number[] => events.all(kind).filter((event) => event > elected && event <= last);
-  const ends = (['role', 'crash', 'stopped', 'failed'] as const).flatMap(later).filter((event) => events.laneOf(event) === events.laneOf(elected));
+  const later = (kind: KindName): number[] =>
+    events.all(kind).filter((event) => event > elected && event <= last);
+  const ends = (['role', 'crash', 'stopped', 'failed'] as const)
+    .flatMap(later)
+    .filter((event) => events.laneOf(event) === events.laneOf(elected));
   const campaign = later('role').find((event) => /candidate/i.test(roleNames[trace.arg(event, 0)] ?? ''));
   return [
-    ...step(ends.length === 0 ? -1 : Math.min(...ends), () => msg('etcd-step/stops-leading', 'stops leading, and is the last leader')),
-    ...step(campaign ?? -1, () => msg('etcd-step/campaigns', 'campaigns. From here on no candidate wins an election')),
+    ...step(ends.length === 0 ? -1 : Math.min(...ends), () =>
+      msg('etcd-step/stops-leading', 'stops leading, and is the last leader'),
+    ),
+    ...step(campaign ?? -1, () =>
+      msg('etcd-step/campaigns', 'campaigns. From here on no candidate wins an election'),
+    ),
   ];
 }
 
 function leaseHandover(events: MemberEvents): ServiceStep[] {
   const [before, elected] = events.elections.slice(-2);
   if (!/\blease\b/.test(events.violation.id) || before === undefined || elected === undefined) return [];
-  const label = msg('etcd-step/takes-leases', 'leads after {previous}. From now on its clock measures the leases', {
-    previous: events.nameOf(events.laneOf(before)),
-  });
+  const label = msg(
+    'etcd-step/takes-leases',
+    'leads after {previous}. From now on its clock measures the leases',
+    {
+      previous: events.nameOf(events.laneOf(before)),
+    },
+  );
   return [{ event: elected, label }];
 }

@@ -248,7 +248,13 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
     finalReads: () => recovery.finalReads(),
     checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
     report: () => reportProperties(cluster, recovery.result),
-    explain: (violation) => explainViolation(world.shared, cluster.processes.map(({ number }) => number), cluster.clients.length > 0, violation),
+    explain: (violation) =>
+      explainViolation(
+        world.shared,
+        cluster.processes.map(({ number }) => number),
+        cluster.clients.length > 0,
+        violation,
+      ),
     damage: () => copies.damageReport(),
     summarize: (summary) => summarize(cluster, summary),
     shareWith: (further) => cluster.history.shareWith(clusterOf({ world: further }).history),

@@ -73,7 +73,9 @@ export function startRedis(process: NodeProcess): void {
     show({ role, leader }) {
       log(role === 'leader' ? 'is the primary' : `is a replica of redis-${leader}`);
       if (role === 'leader')
-        process.system.send.addServiceEvent(msg('redis/primary', '{machine} becomes the primary', { machine: process.name }));
+        process.system.send.addServiceEvent(
+          msg('redis/primary', '{machine} becomes the primary', { machine: process.name }),
+        );
       // Disconnect clients, as Sentinel does, so that they look up the primary again.
       for (const { socket } of connections) if (socket.localPort === ports.clients) socket.destroy();
     },

@@ -12,26 +12,40 @@ import {
 import { type ByteString, toText } from '../../../../core/base/bytes.ts';
 import type { CallDescription, MessageDescription } from '../../../run/service.ts';
 import { commandText, requestText, responseText } from '../checkers/history/call_format.ts';
-import { type EtcdRequest, type EtcdResponse, isCheckedRequest, isOneKey } from '../checkers/history/etcd_history.ts';
+import {
+  type EtcdRequest,
+  type EtcdResponse,
+  isCheckedRequest,
+  isOneKey,
+} from '../checkers/history/etcd_history.ts';
 
 const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
 const watchPath = '/etcdserverpb.Watch/Watch';
 const lockPaths = /^\/v3(?:lock|election)pb\.\w+\//;
 
 /** See `ServiceInstance.describeCall`. */
-export function describeCall(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null {
+export function describeCall(
+  path: string,
+  request?: Uint8Array,
+  response?: Uint8Array,
+): CallDescription | null {
   try {
     if (path === watchPath) return describeWatch(request, response);
     const kind = kindsByPath.get(path);
     if (kind === undefined || request === undefined)
-      return lockPaths.test(path) ? { request: { label: path.replace(lockPaths, '').toLowerCase() }, response: { label: 'ok' } } : null;
+      return lockPaths.test(path)
+        ? { request: { label: path.replace(lockPaths, '').toLowerCase() }, response: { label: 'ok' } }
+        : null;
     const asked = decodeRequest(kind, request);
     const answered = response && decodeResponse(kind, response);
     const isKnown = isCheckedRequest(asked);
     return {
       request: described(isKnown ? requestLabel(asked) : kind.replaceAll('_', ' '), bodyOf(asked)),
       ...(answered && {
-        response: described(isKnown ? responseLabel(asked, answered as EtcdResponse) : 'ok', bodyOf(answered)),
+        response: described(
+          isKnown ? responseLabel(asked, answered as EtcdResponse) : 'ok',
+          bodyOf(answered),
+        ),
       }),
     };
   } catch {
@@ -43,10 +57,19 @@ export function describeCall(path: string, request?: Uint8Array, response?: Uint
 /** Leaves out the fields with default values, as protobuf does. */
 function described(label: string, body: unknown): MessageDescription {
   const shown = (name: string, value: unknown): unknown => {
-    const isDefault = value === '' || value === 0 || value === 0n || value === false || (Array.isArray(value) && value.length === 0);
+    const isDefault =
+      value === '' ||
+      value === 0 ||
+      value === 0n ||
+      value === false ||
+      (Array.isArray(value) && value.length === 0);
     if (name === 'header') return { revision: (value as { readonly revision?: number } | null)?.revision };
     if (isDefault || value === null) return undefined;
-    return typeof value === 'bigint' ? String(value) : typeof value === 'string' ? toText(value as ByteString) : value;
+    return typeof value === 'bigint'
+      ? String(value)
+      : typeof value === 'string'
+        ? toText(value as ByteString)
+        : value;
   };
   return { label, body: JSON.stringify(body, shown) };
 }
@@ -57,10 +80,14 @@ function described(label: string, body: unknown): MessageDescription {
  */
 function lockOf(request: EtcdRequest): { readonly key: string; readonly lease: bigint } | null {
   if (request.kind !== 'txn') return null;
-  const { compare: [condition, ...others], success: [first] } = request.txn;
+  const {
+    compare: [condition, ...others],
+    success: [first],
+  } = request.txn;
   if (condition === undefined || others.length > 0 || first?.kind !== 'put') return null;
   const { key, lease = 0n } = first.put;
-  const isIfAbsent = /^txn\(if (?:create|version)\(.*\) = 0: /.test(requestText(request)) && condition.key === key;
+  const isIfAbsent =
+    /^txn\(if (?:create|version)\(.*\) = 0: /.test(requestText(request)) && condition.key === key;
   const isQueued = key.endsWith(lease.toString(16)) || key.endsWith(String(lease));
   return isIfAbsent && lease !== 0n && !isQueued ? { key: toText(key), lease } : null;
 }
@@ -74,7 +101,8 @@ function requestLabel(request: EtcdRequest): string {
 }
 
 function responseLabel(request: EtcdRequest, response: EtcdResponse): string {
-  if (response.kind === 'txn' && lockOf(request) !== null) return response.txn.succeeded ? 'lock granted' : 'already locked';
+  if (response.kind === 'txn' && lockOf(request) !== null)
+    return response.txn.succeeded ? 'lock granted' : 'already locked';
   if (response.kind === 'lease_grant') return `lease ${response.lease_grant.ID}`;
   return responseText(request, response).slice(' = '.length) || 'ok';
 }
@@ -85,9 +113,15 @@ function describeWatch(request: Uint8Array | undefined, response: Uint8Array | u
   const changes = answered?.events.map(({ type, kv }) =>
     type === 'DELETE' ? `${toText(kv.key)} deleted` : `${toText(kv.key)} = ${toText(kv.value)}`,
   );
-  const state = answered?.canceled === true ? 'canceled' : answered?.created === true ? 'created' : 'progress';
+  const state =
+    answered?.canceled === true ? 'canceled' : answered?.created === true ? 'created' : 'progress';
   return {
-    ...(asked && { request: described(asked.kind === 'create' ? `watch ${toText(asked.create.key)}` : `watch: ${asked.kind}`, asked) }),
+    ...(asked && {
+      request: described(
+        asked.kind === 'create' ? `watch ${toText(asked.create.key)}` : `watch: ${asked.kind}`,
+        asked,
+      ),
+    }),
     ...(answered && { response: described(`watch: ${changes?.join(', ') || state}`, answered) }),
   };
 }
