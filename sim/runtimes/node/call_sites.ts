@@ -55,7 +55,7 @@ export function trackCallSites(): () => void {
 }
 
 /** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */
-const shownCalls = /^(?:log|print|note|write|file|sync|beginOperation|beginCall|operation)$/;
+const shownCalls = /^(?:log|print|note|write|file|fsync|beginOperation|beginCall|operation)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {
