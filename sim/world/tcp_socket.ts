@@ -173,6 +173,7 @@ export class TcpSocket {
       bytes = bytes.slice(0, length);
       delayNs = random.between(loopbackNs, 4 * loopbackNs);
     }
+    this.sockets.owner.onTransfer?.(local, this.remote, 'read', bytes);
     if (peer !== null) peer.onPeerRead(bytes.length);
     if (this.isReadable) this.wake(delayNs);
     return bytes;
@@ -187,6 +188,8 @@ export class TcpSocket {
     const count = Math.min(bytes.length, this.writableBytes);
     this.bufferedBytes += count;
     this.isBlocked = count < bytes.length;
+    if (count > 0)
+      this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
     for (let at = 0; at < count; at += segmentBytesMax)
       this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
     this.probeWindow();
