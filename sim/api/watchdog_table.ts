@@ -39,7 +39,7 @@ export function releaseCallState(table: Int32Array, threadId: number): void {
   row?.fill(0, 1).fill(0, 0, 1);
 }
 
-/** Returns a function to call once a second. It returns a call at the poll that exceeds the call's limit. */
+/** Returns a function to call once a second. It returns a call each time that its limit has passed again. */
 export function pollerOf(table: Int32Array): () => OverdueCall | undefined {
   const threads = rowsOf(table).map((row) => ({ row, state: row.subarray(1), number: 0, polls: 0 }));
   return () => {
@@ -49,7 +49,7 @@ export function pollerOf(table: Int32Array): () => OverdueCall | undefined {
       const limit = Atomics.load(thread.state, CallField.limitSeconds);
       thread.polls = number === thread.number && limit > 0 ? thread.polls + 1 : 0;
       thread.number = number;
-      if (limit > 0 && thread.polls === limit)
+      if (thread.polls > 0 && thread.polls % limit === 0)
         overdue ??= { threadId: Atomics.load(thread.row, 0) - 1, number };
     }
     return overdue;
@@ -57,5 +57,7 @@ export function pollerOf(table: Int32Array): () => OverdueCall | undefined {
 }
 
 function rowsOf(table: Int32Array): Int32Array[] {
-  return Array.from({ length: rowCount }, (_, row) => table.subarray(row * rowLength, (row + 1) * rowLength));
+  return Array.from({ length: Math.floor(table.length / rowLength) }, (_, row) =>
+    table.subarray(row * rowLength, (row + 1) * rowLength),
+  );
 }

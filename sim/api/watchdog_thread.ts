@@ -3,8 +3,7 @@
  * messages, but the inspector can still interrupt it and make it call `describeLoop` (watchdog.ts) on top of
  * its current stack.
  *
- * The inspector is used only once a call is overdue. Node aborts the whole process ("illegal access") if an
- * inspector message reaches a worker that is being terminated, so polling with it would crash healthy runs.
+ * The inspector is used only once a call is overdue, so it never disturbs a healthy run.
  */
 import { writeSync } from 'node:fs';
 import { Session } from 'node:inspector';
@@ -16,6 +15,7 @@ const pollIntervalMs = 1000;
 
 interface Evaluated {
   readonly result?: { readonly value?: unknown };
+  readonly exceptionDetails?: object;
 }
 
 /**
@@ -31,7 +31,9 @@ function interrupt({ threadId, number }: OverdueCall): Promise<string | null> {
     let report: string | null = null;
     const onResponse = (evaluated: Evaluated | undefined): void => {
       const value = evaluated?.result?.value;
-      if (typeof value === 'string') report = value;
+      // V8 throws the string "illegal access" if the thread may not run JavaScript at that moment, as during
+      // a worker's shutdown. That is not a report.
+      if (typeof value === 'string' && evaluated?.exceptionDetails === undefined) report = value;
       if (--open === 0) resolve(report);
     };
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
