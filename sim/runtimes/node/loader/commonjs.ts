@@ -1,0 +1,244 @@
+/**
+ * `node:module` for one process. `require` takes the same route as in Node, and each step is looked up when it
+ * is needed, because instrumentation and compilers replace them:
+ *
+ *     Module.prototype.require -> Module._load -> Module._resolveFilename
+ *       -> Module.prototype.load -> Module._extensions[extension] -> Module.prototype._compile
+ */
+import RealModule, { isBuiltin } from 'node:module';
+import { posix } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { msg } from '../../../base/message.ts';
+import { builtinOf } from '../builtins.ts';
+import { type Callback, locationOf } from '../process.ts';
+import { addOnError } from './add_ons.ts';
+import type { Loader } from './loader.ts';
+import { nodeModulePaths } from './resolve.ts';
+
+/** The object that a program sees as `module`. */
+export interface CommonJsModule {
+  id: string;
+  path: string;
+  exports: unknown;
+  filename: string | null;
+  loaded: boolean;
+  children: CommonJsModule[];
+  paths?: string[];
+  parent?: CommonJsModule | null | undefined;
+  require(request: string): unknown;
+  load(filename: string): void;
+  _compile(text: string, filename: string): unknown;
+}
+
+/** The caller of `_load`. Libraries also pass objects of their own. */
+type Parent = Partial<CommonJsModule> | null | undefined;
+
+/** The parts of `Module` that the loader calls. */
+export interface ModuleClass {
+  new (id?: string, parent?: Parent): CommonJsModule;
+  _cache: Record<string, CommonJsModule | undefined>;
+  _extensions: Record<string, (module: CommonJsModule, filename: string) => void>;
+  _load(request: string, parent?: Parent, isMain?: boolean): unknown;
+  _resolveFilename(request: string, parent?: Parent, isMain?: boolean, options?: ResolveOptions): string;
+  _nodeModulePaths(folder: string): string[];
+  /** Creates the `require` function of a module. */
+  [makeRequire](module: CommonJsModule): Callback;
+}
+
+interface ResolveOptions {
+  readonly paths?: readonly string[];
+}
+
+/** The key of the one member of `ModuleClass` that programs do not see. */
+export const makeRequire = Symbol('makeRequire');
+
+const wrapper = ['(function (exports, require, module, __filename, __dirname) { ', '\n});'];
+
+function codedError(Type: ErrorConstructor, code: string, message: string, fields: object = {}): Error {
+  return Object.assign(new Type(message), { code }, fields);
+}
+
+function checkRequest(name: string, request: unknown): void {
+  if (typeof request !== 'string')
+    throw codedError(TypeError, 'ERR_INVALID_ARG_TYPE', `The "${name}" argument must be of type string.`);
+  if (request === '')
+    throw codedError(TypeError, 'ERR_INVALID_ARG_VALUE', `The argument '${name}' must be a non-empty string.`);
+}
+
+function notFound(request: string, parent: Parent): Error {
+  const requireStack: string[] = [];
+  for (let each = parent; each; each = each.parent) requireStack.push(each.filename ?? each.id ?? '');
+  const stack = requireStack.length === 0 ? '' : `\nRequire stack:\n- ${requireStack.join('\n- ')}`;
+  return codedError(Error, 'MODULE_NOT_FOUND', `Cannot find module '${request}'${stack}`, { requireStack });
+}
+
+/** Creates a process's `Module`. */
+export function createModuleClass(loader: Loader): ModuleClass {
+  const { process } = loader;
+  // Libraries call the constructor on objects of their own, so it cannot be a class.
+  const Module = function Module(this: CommonJsModule, id = '', parent?: Parent) {
+    Object.assign(this, { id, path: posix.dirname(id), exports: {}, filename: null, loaded: false, children: [] });
+    Object.defineProperty(this, 'parent', { value: parent, writable: true, configurable: true });
+    parent?.children?.push(this);
+  } as unknown as ModuleClass;
+  const tolerate = (api: string) => () => {
+    const message = msg('node/loader-hooks-ignored', '{api} has no effect: loader hooks do not run', { api });
+    process.system.send.warn(message, locationOf());
+    return api === 'module.register' ? undefined : { deregister: () => undefined };
+  };
+  const { builtinModules, SourceMap } = RealModule;
+  Object.assign(Module.prototype, instanceMethods(loader, Module));
+  return Object.assign(Module, loadingFunctions(loader, Module), {
+    Module,
+    _cache: Object.create(null),
+    _pathCache: Object.create(null),
+    _extensions: Object.assign(Object.create(null), extensionsOf(loader)),
+    _nodeModulePaths: (folder: string) => nodeModulePaths(loader.absolute(folder)),
+    _initPaths: () => undefined,
+    _preloadModules: (requests: string[] = []) => requests.forEach((each) => Module._load(each)),
+    globalPaths: [],
+    builtinModules: builtinModules.filter((name) => !name.startsWith('internal/')),
+    isBuiltin: (name: string) => isBuiltin(name),
+    wrapper: [...wrapper],
+    wrap: (script: string) => wrapper.join(script),
+    runMain: (entry = process.api.argv?.[1] ?? '') => Module._load(entry, null, true),
+    syncBuiltinESMExports: () => loader.syncBuiltins(),
+    SourceMap,
+    findSourceMap: () => undefined,
+    register: tolerate('module.register'),
+    ...onlyIfInNode({
+      registerHooks: tolerate('module.registerHooks'),
+      constants: Reflect.get(RealModule, 'constants'),
+      // Status 3 is DISABLED.
+      enableCompileCache: () => ({ status: 3 }),
+      flushCompileCache: () => undefined,
+      getCompileCacheDir: () => undefined,
+      getSourceMapsSupport: () => ({ enabled: false, nodeModules: false, generatedCode: false }),
+      setSourceMapsSupport: () => undefined,
+      stripTypeScriptTypes: Reflect.get(RealModule, 'stripTypeScriptTypes'),
+    }),
+  });
+}
+
+function onlyIfInNode(members: object): object {
+  return Object.fromEntries(Object.entries(members).filter(([name]) => name in RealModule));
+}
+
+function loadingFunctions(loader: Loader, Module: ModuleClass) {
+  const { process, resolver } = loader;
+  const lookupPaths = (request: string, parent: Parent): string[] | null => {
+    if (isBuiltin(request)) return null;
+    if (request.startsWith('.')) return [posix.dirname(parent?.filename ?? './x')];
+    return [...(parent?.paths ?? []), ...loader.nodePath()];
+  };
+  const find = (request: string, from: string, folders?: readonly string[]): string | null =>
+    resolver.resolve(request, from, 'require', Object.keys(Module._extensions), folders);
+  const inFolder = (folder: string): string => posix.join(loader.absolute(folder), '[require]');
+  return {
+    _resolveLookupPaths: lookupPaths,
+    _findPath: (request: string, paths: readonly string[] | null) =>
+      (posix.isAbsolute(request) ? ['/'] : (paths ?? []))
+        .map((folder) => find(posix.resolve(loader.absolute(folder), request), inFolder(folder)))
+        .find((found) => found !== null) ?? false,
+    _resolveFilename(request: string, parent?: Parent, _isMain?: boolean, options?: ResolveOptions): string {
+      const found =
+        options?.paths === undefined
+          ? find(request, parent?.filename ?? inFolder('.'), lookupPaths(request, parent) ?? [])
+          : options.paths.map((folder) => find(request, inFolder(folder))).find((each) => each !== null);
+      if (typeof found !== 'string') throw notFound(request, parent);
+      return found;
+    },
+    _load(request: string, parent?: Parent, isMain = false): unknown {
+      if (request.startsWith('node:')) {
+        if (isBuiltin(request)) return builtinOf(process, request);
+        throw codedError(Error, 'ERR_UNKNOWN_BUILTIN_MODULE', `No such built-in module: ${request}`);
+      }
+      const filename = Module._resolveFilename(request, parent, isMain);
+      const cached = Module._cache[filename];
+      if (cached !== undefined) {
+        if (parent?.children?.includes(cached) === false) parent.children.push(cached);
+        return cached.exports;
+      }
+      if (isBuiltin(filename)) return builtinOf(process, filename);
+      const module = (Module._cache[filename] = new Module(filename, parent));
+      if (isMain) Object.assign(process.api, { mainModule: Object.assign(module, { id: '.' }) });
+      let hasLoaded = false;
+      // Catching and throwing again would move the place at which a debugger stops.
+      try {
+        module.load(filename);
+        hasLoaded = true;
+      } finally {
+        if (!hasLoaded) {
+          delete Module._cache[filename];
+          if (parent?.children) parent.children = parent.children.filter((each) => each !== module);
+        }
+      }
+      return module.exports;
+    },
+    createRequire(from: string | URL): Callback {
+      const path = String(from).startsWith('file:') ? fileURLToPath(String(from)) : String(from);
+      if (!posix.isAbsolute(path))
+        throw codedError(
+          TypeError,
+          'ERR_INVALID_ARG_VALUE',
+          `The argument 'filename' must be a file URL object, file URL string, or absolute path string. Received '${path}'`,
+        );
+      const filename = path.endsWith('/') ? `${path}noop.js` : path;
+      const paths = Module._nodeModulePaths(posix.dirname(filename));
+      return Module[makeRequire](Object.assign(new Module(filename), { filename, paths }));
+    },
+    [makeRequire](module: CommonJsModule): Callback {
+      const resolve = (request: string, options?: ResolveOptions): string => {
+        checkRequest('request', request);
+        return Module._resolveFilename(request, module, false, options);
+      };
+      const require = (request: unknown): unknown => module.require(request as string);
+      return Object.assign(require, {
+        resolve: Object.assign(resolve, { paths: (request: string) => lookupPaths(request, module) }),
+        main: Reflect.get(process.api, 'mainModule'),
+        extensions: Module._extensions,
+        cache: Module._cache,
+      });
+    },
+  };
+}
+
+function instanceMethods(loader: Loader, Module: ModuleClass): object & ThisType<CommonJsModule> {
+  return {
+    isPreloading: false,
+    require(request: string): unknown {
+      checkRequest('id', request);
+      return Module._load(request, this, false);
+    },
+    load(filename: string): void {
+      this.filename = filename;
+      this.paths = Module._nodeModulePaths(posix.dirname(filename));
+      // The longest registered extension wins, so `.test.js` before `.js`.
+      const parts = posix.basename(filename).split('.').slice(1);
+      const suffixes = parts.map((_, at) => `.${parts.slice(at).join('.')}`);
+      Module._extensions[suffixes.find((each) => each in Module._extensions) ?? '.js']?.(this, filename);
+      this.loaded = true;
+    },
+    _compile(text: string, filename: string): unknown {
+      return loader.runAsRequired(this, text, filename);
+    },
+  };
+}
+
+function extensionsOf({ resolver }: Loader): ModuleClass['_extensions'] {
+  return {
+    '.js': (module, filename) => void module._compile(resolver.read(filename), filename),
+    '.json'(module, filename) {
+      const text = resolver.read(filename);
+      try {
+        module.exports = JSON.parse(text);
+      } catch (error) {
+        (error as Error).message = `${filename}: ${(error as Error).message}`;
+        throw error;
+      }
+    },
+    '.node'(_, filename) {
+      throw addOnError(filename);
+    },
+  };
+}

@@ -1,0 +1,223 @@
+/**
+ * Compiles a module's source to a function. CommonJS is compiled as it is. ES modules are rewritten first
+ * (esm_transform.ts), and TypeScript and JSX go through SWC before that.
+ *
+ * A compiled function has no state, so all processes and runs share it, along with V8's optimized code. The
+ * output of the two transforms is also cached on disk.
+ */
+import { createRequire, SourceMap, type SourceMapPayload } from 'node:module';
+import { compileFunction } from 'node:vm';
+import type * as Babel from '@babel/parser';
+import type * as Swc from '@swc/wasm';
+import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
+import { cachedOnDisk } from '../disk_cache.ts';
+import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
+import { type Callback, sendHeartbeat } from '../process.ts';
+import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
+
+/** A module's text and what determines its meaning. */
+export interface Source {
+  /** The simulated path. */
+  readonly filename: string;
+  /** The file's place in the real project, or null if it has none. */
+  readonly realPath: string | null;
+  readonly text: string;
+  /** The `type` of the nearest package.json. */
+  readonly packageType: unknown;
+}
+
+/** A module that is ready to run. */
+export interface CompiledModule {
+  /** Takes `commonJsParameters`. An ES module takes `$detcd` before them, and ignores them unless `isTypeScript`. */
+  readonly run: Callback;
+  /** Present for an ES module. */
+  readonly record?: ModuleRecord;
+  /** Whether SWC compiled it, which also applies to JSX. */
+  readonly isTypeScript: boolean;
+  /** Whether it has decorator metadata, which names imported types as if they were values. */
+  readonly importsTypes: boolean;
+  /** The global variables that its text names. */
+  readonly globals: readonly string[];
+  /** Maps the compiled code to the source, if their lines differ. */
+  readonly sourceMap?: () => SourceMap;
+}
+
+type Translation = Pick<Swc.Output, 'code' | 'map'> & { readonly record?: ModuleRecord };
+
+const requireReal = createRequire(import.meta.url);
+const commonJsParameters = ['exports', 'require', 'module', '__filename', '__dirname'];
+const compiled = new Map<string, Map<string, CompiledModule>>();
+/** Limits the memory for a file that programs keep rewriting. */
+const versionsMax = 16;
+const tsconfigs = new Map<string, unknown>();
+/** A debugger finds a script by its real path. */
+const isDebugging = process.env['DETCD_INSPECT'] !== undefined;
+
+/** Whether a file is TypeScript or JSX. */
+export function needsSwc(filename: string): boolean {
+  return /\.(?:[cm]?ts|[tj]sx)$/.test(filename);
+}
+
+/** Returns the tsconfig.json that applies to a real file. */
+export function tsconfigOf(realPath: string): TsConfigResult | null {
+  return getTsconfig(realPath, 'tsconfig.json', tsconfigs);
+}
+
+/** Returns the name under which V8 knows a module's code. */
+export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | 'realPath'>): string {
+  return isDebugging ? (realPath ?? filename) : filename;
+}
+
+/** Compiles a module, or returns it from the cache. Throws a SyntaxError that names the file and the line. */
+export function compileModule(source: Source): CompiledModule {
+  const key = `${source.filename}\n${source.realPath}\n${String(source.packageType)}`;
+  const versions = compiled.get(key) ?? new Map<string, CompiledModule>();
+  let module = versions.get(source.text);
+  if (module !== undefined) return module;
+  // Compiling can be slow, and must not count as blocking the event loop.
+  sendHeartbeat(true);
+  try {
+    module = needsSwc(source.filename) ? compileTypeScript(source) : compileJavaScript(source);
+  } finally {
+    sendHeartbeat();
+  }
+  if (versions.size >= versionsMax) versions.clear();
+  compiled.set(key, versions.set(source.text, module));
+  return module;
+}
+
+function compileJavaScript(source: Source): CompiledModule {
+  const { filename, text, packageType } = source;
+  const traits = { isTypeScript: false, importsTypes: false, globals: globalsMentionedIn(text) };
+  const asModule = (): CompiledModule => {
+    const record = outsideProcesses(() =>
+      cachedOnDisk([...transformInputs(), text], () => transformEsm(filename, text)),
+    );
+    return { ...traits, record, run: toFunction(source, record.code, ['$detcd'], record.headerLength) };
+  };
+  const isCjs = filename.endsWith('.cjs');
+  if (filename.endsWith('.mjs') || (packageType === 'module' && !isCjs)) return asModule();
+  try {
+    return { ...traits, run: toFunction(source, text, commonJsParameters) };
+  } catch (error) {
+    // Like Node, detect the syntax of a file whose package has no `type`.
+    if (isCjs || packageType === 'commonjs' || !/import|export|await|declared/.test(String(error))) throw error;
+    return asModule();
+  }
+}
+
+function compileTypeScript(source: Source): CompiledModule {
+  const { filename, realPath, text, packageType } = source;
+  const [options, { code, map = '', record }] = outsideProcesses(() => {
+    const found = (realPath === null ? null : tsconfigOf(realPath))?.config.compilerOptions ?? {};
+    const inputs = [...transformInputs(), filename, packageType, found, text];
+    return [found, cachedOnDisk(inputs, () => translate(source, found))] as const;
+  });
+  const payload = (): SourceMapPayload => ({ ...JSON.parse(map), sources: [scriptNameOf(source)] });
+  const comment = isDebugging
+    ? `\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(payload())).toString('base64')}`
+    : '';
+  let sourceMap: SourceMap | undefined;
+  return {
+    run: record
+      ? toFunction(source, record.code + comment, ['$detcd', ...commonJsParameters], record.headerLength)
+      : toFunction(source, code + comment, commonJsParameters),
+    ...(record && { record }),
+    isTypeScript: true,
+    importsTypes: options.emitDecoratorMetadata === true,
+    globals: globalsMentionedIn(text),
+    sourceMap: () => (sourceMap ??= new SourceMap(payload())),
+  };
+}
+
+/** A TypeScript file is CommonJS if `tsc` would emit that. Otherwise its syntax decides. */
+function translate(source: Source, options: TsConfigJson.CompilerOptions): Translation {
+  const { filename, packageType } = source;
+  const asModule = runSwc(source, options, { type: 'es6' });
+  const record = transformEsm(filename, asModule.code);
+  const isPlain = record.requests.length === 0 && record.exports.length === 0;
+  const prefersCommonJs =
+    !filename.endsWith('.mts') &&
+    packageType !== 'module' &&
+    (isPlain || /^(?:commonjs|node)/i.test(options.module ?? ''));
+  const isCommonJs = filename.endsWith('.cts') || record.assignsModuleExports || prefersCommonJs;
+  if (!isCommonJs || record.hasTopLevelAwait || record.usesImportMeta) return { ...asModule, code: '', record };
+  return runSwc(source, options, { type: 'commonjs', ignoreDynamic: true });
+}
+
+function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOptions, module: Swc.ModuleConfig) {
+  const isLegacy = options.experimentalDecorators === true;
+  const hasOldTarget = /^es(?:[356]|201\d|202[01])$/i.test(options.target ?? '');
+  const decoratorMetadata = isLegacy && options.emitDecoratorMetadata === true;
+  const { jsxFactory: pragma, jsxFragmentFactory: pragmaFrag, jsxImportSource: importSource } = options;
+  const transform = {
+    ...(isLegacy ? { legacyDecorator: true, decoratorMetadata } : { decoratorVersion: '2023-11' }),
+    useDefineForClassFields:
+      options.useDefineForClassFields ?? !(hasOldTarget || (decoratorMetadata && options.target === undefined)),
+    react:
+      options.jsx === 'react' ? { runtime: 'classic', pragma, pragmaFrag } : { runtime: 'automatic', importSource },
+  } as Swc.TransformConfig;
+  try {
+    const { code, map = '' } = (requireReal('@swc/wasm') as typeof Swc).transformSync(text, {
+      filename,
+      swcrc: false,
+      sourceMaps: true,
+      inputSourceMap: false,
+      inlineSourcesContent: false,
+      module,
+      jsc: {
+        target: 'esnext',
+        parser: { syntax: 'typescript', decorators: true, tsx: filename.endsWith('x') },
+        transform,
+        keepClassNames: true,
+        experimental: { keepImportAttributes: true },
+      },
+    });
+    return { code, map };
+  } catch (error) {
+    // SWC throws a drawing of the source with the problem above it.
+    const [, problem = String(error), line = '1'] = /x (.*)\n.*:(\d+):\d+\]/.exec(String(error)) ?? [];
+    throw syntaxError(filename, Number(line), problem);
+  }
+}
+
+function transformEsm(filename: string, text: string): ModuleRecord {
+  // An `import` would make every run load the parser, and Node would first scan it for its export names.
+  const { parse } = requireReal('@babel/parser') as typeof Babel;
+  try {
+    const { program } = parse(text, {
+      sourceType: 'module',
+      attachComment: false,
+      createParenthesizedExpressions: true,
+      plugins: ['deprecatedImportAssert', 'explicitResourceManagement'],
+    });
+    return new EsmTransform(text).run(program);
+  } catch (error) {
+    const { loc, message } = error as Error & { readonly loc?: { readonly line: number } };
+    throw loc === undefined ? error : syntaxError(filename, loc.line, message.replace(/ \(\d+:\d+\)$/, ''));
+  }
+}
+
+let knownInputs: readonly unknown[] | undefined;
+
+/** Returns what identifies the transforms in a cache key. */
+function transformInputs(): readonly unknown[] {
+  return (knownInputs ??= [
+    ...['@swc/wasm', '@babel/parser'].map((name) => requireReal(`${name}/package.json`).version),
+    ...[EsmTransform, translate, runSwc, transformEsm].map(String),
+  ]);
+}
+
+/** Creates an error whose stack starts with its location, like those of V8's parser. */
+export function syntaxError(filename: string, line: number, problem: string): SyntaxError {
+  const error = new SyntaxError(problem);
+  error.stack = `${filename}:${line}\n\n${error.stack}`;
+  return error;
+}
+
+function toFunction(source: Source, code: string, parameters: string[], headerLength = 0): Callback {
+  return compileFunction(code, parameters, {
+    filename: scriptNameOf(source),
+    columnOffset: 0 - headerLength,
+  }) as Callback;
+}

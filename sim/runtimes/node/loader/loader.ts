@@ -1,0 +1,185 @@
+/**
+ * One process's module loader. It connects CommonJS (commonjs.ts) and ES modules (esm.ts), so that a file has
+ * one instance however it is loaded.
+ */
+import { isBuiltin } from 'node:module';
+import { posix } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { builtinOf } from '../builtins.ts';
+import type { Mounts } from '../files.ts';
+import { reachGlobals } from '../isolation.ts';
+import type { NodeProcess } from '../process.ts';
+import { type CommonJsModule, createModuleClass, makeRequire, type ModuleClass } from './commonjs.ts';
+import { type CompiledModule, compileModule, scriptNameOf, type Source } from './compile.ts';
+import { EsModule, ForeignModule } from './esm.ts';
+import type { Resolver } from './resolve.ts';
+
+/** The extensions that an import may omit, as in a bundler. */
+export const importExtensions = ['.js', '.json'];
+
+/** Splits an import's specifier into a request for `Resolver` and the query or fragment of its URL. */
+export function parseSpecifier(specifier: string): readonly [request: string, suffix: string] {
+  const [, path, suffix = ''] = /^((?:\.|\/|file:)[^?#]*)(.*)$/s.exec(specifier) ?? [];
+  if (path === undefined) return [specifier, ''];
+  return [path.startsWith('file:') ? fileURLToPath(path) : decodeURI(path), suffix];
+}
+
+/** Loads the modules of one process. */
+export class Loader {
+  readonly process: NodeProcess;
+  readonly mounts: Mounts;
+  readonly resolver: Resolver;
+  readonly Module: ModuleClass;
+  /** The loaded files, by the name that V8 has for their code. */
+  readonly scripts = new Map<string, Pick<Source, 'filename' | 'realPath'> & Pick<CompiledModule, 'sourceMap'>>();
+  /** The simulated path of the entry module. */
+  main = '';
+  private readonly esModules = new Map<string, EsModule>();
+  private readonly foreignModules = new Map<string, ForeignModule>();
+
+  constructor(process: NodeProcess, mounts: Mounts, resolver: Resolver) {
+    this.process = process;
+    this.mounts = mounts;
+    this.resolver = resolver;
+    this.Module = createModuleClass(this);
+  }
+
+  /** Resolves a path against the process's working directory. */
+  absolute(path: string): string {
+    return posix.resolve(this.process.api.cwd?.() ?? '/app', path);
+  }
+
+  /** Returns the directories in the process's NODE_PATH. */
+  nodePath(): string[] {
+    const { NODE_PATH = '' } = (Reflect.get(this.process.api, 'env') ?? {}) as NodeJS.ProcessEnv;
+    return NODE_PATH === '' ? [] : NODE_PATH.split(':').map((folder) => this.absolute(folder));
+  }
+
+  /** Compiles a module that is about to run. */
+  compile(source: Source): CompiledModule {
+    const compiled = compileModule(source);
+    const { filename, realPath } = source;
+    this.scripts.set(scriptNameOf(source), { ...compiled, filename, realPath });
+    reachGlobals(this.process, compiled.globals);
+    return compiled;
+  }
+
+  /** `Module.prototype._compile`: runs a module's text, and leaves its exports in `module`. */
+  runAsRequired(module: CommonJsModule, text: string, filename: string): unknown {
+    const source = this.resolver.sourceOf(this.absolute(filename), text);
+    const compiled = this.compile(source);
+    if (compiled.record === undefined) return compiled.run.apply(module.exports, this.scopeOf(module, filename));
+    const instance = this.esModules.get(source.filename) ?? this.createEsModule(source, compiled);
+    instance.require();
+    module.exports = requiredExports(instance.namespace);
+    return undefined;
+  }
+
+  private scopeOf(module: CommonJsModule, filename: string): unknown[] {
+    return [module.exports, this.Module[makeRequire](module), module, filename, posix.dirname(filename)];
+  }
+
+  /** `import(specifier)` in the file `from`. */
+  async import(specifier: string, from: string): Promise<object> {
+    // Let the importer's own code finish first.
+    await Promise.resolve();
+    const module = this.moduleOf(specifier, from);
+    await (module instanceof EsModule ? module.import() : module.evaluate());
+    return module.namespace;
+  }
+
+  /** `module.syncBuiltinESMExports`. */
+  syncBuiltins(): void {
+    for (const [key, module] of this.foreignModules) if (isBuiltin(key)) module.publish();
+  }
+
+  /** Returns the ES module for a source that has already been read. */
+  createEsModule(source: Source, compiled: CompiledModule, suffix = ''): EsModule {
+    const { filename } = source;
+    const module = new EsModule({
+      filename,
+      compiled,
+      dependency: (specifier) => this.moduleOf(specifier, filename),
+      createMeta: () => this.metaOf(filename, suffix),
+      commonJsScope: compiled.isTypeScript ? this.typeScriptScopeOf(filename) : [],
+    });
+    this.esModules.set(filename + suffix, module);
+    return module;
+  }
+
+  /** TypeScript is often written to be compiled to CommonJS, so its ES modules also get `require`. */
+  private typeScriptScopeOf(filename: string): unknown[] {
+    const paths = this.Module._nodeModulePaths(posix.dirname(filename));
+    const module = Object.assign(new this.Module(filename), { filename, paths });
+    if (filename === this.main) Object.assign(this.process.api, { mainModule: module });
+    return this.scopeOf(module, filename);
+  }
+
+  private metaOf(filename: string, suffix: string): object {
+    const url = filename.startsWith('data:') ? filename : pathToFileURL(filename).href + suffix;
+    const resolve = (specifier: string): string => {
+      if (/^(?:\.{0,2}\/|[a-z]+:)/.test(specifier)) return new URL(specifier, url).href;
+      const found = this.resolveImport(specifier, filename);
+      return isBuiltin(found) ? `node:${found.replace(/^node:/, '')}` : pathToFileURL(found).href;
+    };
+    const dirname = posix.dirname(filename);
+    return Object.assign(Object.create(null), { dirname, filename, main: filename === this.main, resolve, url });
+  }
+
+  private resolveImport(request: string, from: string): string {
+    const found = this.resolver.resolve(request, from, 'import', importExtensions);
+    if (found !== null) return found;
+    if (request.startsWith('node:'))
+      throw Object.assign(new Error(`No such built-in module: ${request}`), { code: 'ERR_UNKNOWN_BUILTIN_MODULE' });
+    const what = /^[./]/.test(request)
+      ? `module '${posix.resolve(posix.dirname(from), request)}'`
+      : `package '${request}'`;
+    throw Object.assign(new Error(`Cannot find ${what} imported from ${from}`), { code: 'ERR_MODULE_NOT_FOUND' });
+  }
+
+  private moduleOf(specifier: string, from: string): EsModule | ForeignModule {
+    if (specifier.startsWith('data:')) return this.esModules.get(specifier) ?? this.dataModule(specifier);
+    const [request, suffix] = parseSpecifier(specifier);
+    const filename = this.resolveImport(request, from);
+    if (isBuiltin(filename)) {
+      const name = `node:${filename.replace(/^node:/, '')}`;
+      return this.foreignModule(name, false, () => builtinOf(this.process, name));
+    }
+    const known = this.esModules.get(filename + suffix);
+    if (known !== undefined) return known;
+    if (!/\.(?:json|node|cjs)$/.test(filename)) {
+      const source = this.resolver.sourceOf(filename);
+      const compiled = this.compile(source);
+      if (compiled.record !== undefined) return this.createEsModule(source, compiled, suffix);
+    }
+    return this.foreignModule(filename, this.isForBundler(from), () => this.Module._load(filename));
+  }
+
+  /** Whether a file is TypeScript that Node would not take for an ES module by its name or its package. */
+  private isForBundler(filename: string): boolean {
+    return /\.(?:tsx?|jsx)$/.test(filename) && this.resolver.sourceOf(filename, '').packageType !== 'module';
+  }
+
+  private foreignModule(name: string, usesDefaultExport: boolean, load: () => unknown): ForeignModule {
+    const key = usesDefaultExport ? `${name}\ndefault` : name;
+    if (!this.foreignModules.has(key)) this.foreignModules.set(key, new ForeignModule(load, usesDefaultExport));
+    return this.foreignModules.get(key) as ForeignModule;
+  }
+
+  private dataModule(url: string): EsModule | ForeignModule {
+    const [, type = '', body = ''] = /^data:([^,]*),(.*)$/s.exec(url) ?? [];
+    const text = type.endsWith(';base64') ? Buffer.from(body, 'base64').toString() : decodeURIComponent(body);
+    if (type.startsWith('application/json')) return this.foreignModule(url, false, () => JSON.parse(text));
+    const source = { filename: url, realPath: null, text, packageType: 'module' };
+    return this.createEsModule(source, this.compile(source));
+  }
+}
+
+/** Returns what `require` gives for an ES module. */
+function requiredExports(namespace: Readonly<Record<string, unknown>>): unknown {
+  if ('module.exports' in namespace) return namespace['module.exports'];
+  if (!('default' in namespace) || '__esModule' in namespace) return namespace;
+  // Compiled ESM recognizes a default export by this marker.
+  const marker = { __esModule: { value: true, enumerable: true } };
+  return Object.preventExtensions(Object.create(null, { ...marker, ...Object.getOwnPropertyDescriptors(namespace) }));
+}

@@ -1,0 +1,271 @@
+/**
+ * Finds and reads modules. All paths that go in and out are simulated paths (see `Mounts`).
+ *
+ * A program's code is nearly always on the real disk and unchanged, and a system call per probed path would
+ * dominate a boot. So a request is first resolved on the real disk, with a cache for the whole thread. Node's
+ * own resolvers do that for packages. One system call then checks that the machine has not replaced or
+ * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
+ */
+import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
+import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { createPathsMatcher } from 'get-tsconfig';
+import type { Mounts } from '../files.ts';
+import { requireInternal } from '../internals.ts';
+import { outsideProcesses } from '../isolation.ts';
+import { needsSwc, type Source, tsconfigOf } from './compile.ts';
+
+/** What a machine has at a path. `lower` means that the real project decides. */
+export type PeekResult = 'lower' | 'directory' | Uint8Array | null;
+
+/** How a module is requested. It selects the conditions of a package's `exports`. */
+export type RequestKind = 'require' | 'import';
+
+/** The parts of a package.json that the loader reads. */
+interface Manifest {
+  readonly type?: unknown;
+  readonly main?: unknown;
+}
+
+/** The real disk, or a machine's filesystem. */
+interface FileView {
+  kindOf(path: string): 'file' | 'directory' | null;
+  read(path: string): string;
+  join(...parts: string[]): string;
+}
+
+const { defaultResolve } = requireInternal('internal/modules/esm/resolve') as {
+  readonly defaultResolve: (specifier: string, context: { parentURL: string }) => { readonly url: string };
+};
+
+function memoized<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
+  if (!cache.has(key)) cache.set(key, compute());
+  return cache.get(key) as Value;
+}
+
+const realKinds = new Map<string, ReturnType<FileView['kindOf']>>();
+const realTexts = new Map<string, string>();
+const realManifests = new Map<string, Manifest>();
+const realResolutions = new Map<string, string | null>();
+
+const realDisk: FileView = {
+  kindOf: (path) =>
+    memoized(realKinds, path, () => {
+      try {
+        const stats = statSync(path, { throwIfNoEntry: false });
+        return stats === undefined ? null : stats.isDirectory() ? 'directory' : 'file';
+      } catch {
+        return null;
+      }
+    }),
+  read: (path) => memoized(realTexts, path, () => withoutBom(readFileSync(path, 'utf8'))),
+  join,
+};
+
+const withoutBom = (text: string): string => (text.startsWith('\uFEFF') ? text.slice(1) : text);
+const isInstalled = (path: string): boolean => /[\\/]node_modules[\\/]/.test(path);
+const isRelative = (request: string): boolean => /^\.\.?(?:\/|$)/.test(request);
+const sourceExtensions = ['.ts', '.tsx', '.jsx'];
+
+function parseManifest(text: string): Manifest {
+  try {
+    return Object(JSON.parse(text)) as Manifest;
+  } catch {
+    return {};
+  }
+}
+
+/** Node's search for a path: the file, the file with each extension, and then the directory's entry. */
+function probe(view: FileView, path: string, extensions: readonly string[]): string | null {
+  const asFile = (base: string): string | undefined =>
+    // TypeScript sources import each other by the name of their compiled output.
+    [base, ...extensions.map((each) => base + each), base.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'), base.replace(/\.js$/, '.tsx')].find(
+      (each) => view.kindOf(each) === 'file',
+    );
+  const file = /[\\/]$/.test(path) ? undefined : asFile(path);
+  if (file !== undefined || view.kindOf(path) !== 'directory') return file ?? null;
+  const manifest = view.join(path, 'package.json');
+  const { main } = view.kindOf(manifest) === 'file' ? parseManifest(view.read(manifest)) : {};
+  const entry = typeof main === 'string' && main !== '' ? view.join(path, main) : null;
+  return (entry && (asFile(entry) ?? asFile(view.join(entry, 'index')))) ?? asFile(view.join(path, 'index')) ?? null;
+}
+
+/** Returns the `node_modules` directories that Node searches from a directory, nearest first. */
+export function nodeModulePaths(folder: string): string[] {
+  const own = posix.basename(folder) === 'node_modules' ? [] : [posix.join(folder, 'node_modules')];
+  const parent = posix.dirname(folder);
+  return parent === folder ? own : [...own, ...nodeModulePaths(parent)];
+}
+
+/** Resolves a package with Node's resolvers. Returns null if it is not installed. */
+function resolvePackage(request: string, from: string, kind: RequestKind): string | null {
+  const resolvers = [
+    () => createRequire(from).resolve(request),
+    () => {
+      const { url } = defaultResolve(request, { parentURL: pathToFileURL(from).href });
+      return url.startsWith('file:') ? fileURLToPath(url) : url;
+    },
+  ];
+  if (kind === 'import') resolvers.reverse();
+  let failure: unknown;
+  // TypeScript may be written for a bundler, which accepts what either resolver accepts.
+  for (const resolve of needsSwc(from) ? resolvers : resolvers.slice(0, 1))
+    try {
+      return resolve();
+    } catch (error) {
+      if (!String((error as NodeJS.ErrnoException).code).endsWith('MODULE_NOT_FOUND')) failure ??= error;
+    }
+  if (failure !== undefined) throw failure as Error;
+  return null;
+}
+
+function resolveOnRealDisk(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+  const find = (path: string): string | null => {
+    const found = probe(realDisk, path, extensions);
+    return found === null ? null : realpathSync(found);
+  };
+  if (isRelative(request) || isAbsolute(request))
+    return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));
+  const aliases = !needsSwc(from)
+    ? []
+    : outsideProcesses(() => {
+        const tsconfig = tsconfigOf(from);
+        return (tsconfig && createPathsMatcher(tsconfig)?.(request)) ?? [];
+      });
+  return aliases.map(find).find((each) => each !== null) ?? resolvePackage(request, from, kind);
+}
+
+/** One process's view of its modules' files. */
+export class Resolver implements FileView {
+  readonly join = posix.join.bind(posix);
+  private readonly mounts: Mounts;
+  private readonly peek: (path: string) => PeekResult;
+  private readonly replacements: Readonly<Record<string, string>>;
+  /** The real path of the machine's program. */
+  private readonly program: string;
+  private readonly resolutions = new Map<string, string>();
+  private readonly packageTypes = new Map<string, unknown>();
+  /** The file that was just resolved, to save the system call when it is read next. */
+  private lastPeek: readonly [path: string, result: PeekResult] | null = null;
+
+  constructor(mounts: Mounts, peek: Resolver['peek'], program: string, replacements: Resolver['replacements']) {
+    this.mounts = mounts;
+    this.peek = peek;
+    this.program = program;
+    this.replacements = replacements;
+  }
+
+  /**
+   * Returns the path of the module that `from` requests, the name of a built-in module, or null if there is
+   * none. `folders` are searched for a package that Node's resolver does not find. Throws Node's error if a
+   * package does not export the request.
+   */
+  resolve(
+    request: string,
+    from: string,
+    kind: RequestKind,
+    extensions: readonly string[],
+    folders: readonly string[] = nodeModulePaths(posix.dirname(from)),
+  ): string | null {
+    if (isBuiltin(request)) return request;
+    const key = `${kind}\n${from}\n${request}`;
+    const known = this.resolutions.get(key);
+    if (known !== undefined) return known;
+    const all = needsSwc(from) ? [...sourceExtensions, ...extensions] : [...extensions, ...sourceExtensions];
+    const found = this.replacementOf(request, from, kind, all) ?? this.find(request, from, kind, all, folders);
+    if (found !== null) this.resolutions.set(key, found);
+    return found;
+  }
+
+  /** Resolves the package that the `replace` option names instead, from the program's own directory. */
+  private replacementOf(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+    const name = Object.keys(this.replacements).find((each) => `${request}/`.startsWith(`${each}/`));
+    if (name === undefined) return null;
+    const target = `${this.replacements[name]}${request.slice(name.length)}`;
+    if (isBuiltin(target)) return target;
+    const found = resolveCached(target, this.program, kind, extensions);
+    if (found === null)
+      throw Object.assign(new Error(`Cannot find module '${target}', which replaces '${request}'`), {
+        code: 'MODULE_NOT_FOUND',
+      });
+    // A replacement may wrap the original.
+    const path = this.mounts.simulatedPathOf(found);
+    return path === from ? null : path;
+  }
+
+  private find(request: string, from: string, kind: RequestKind, extensions: readonly string[], folders: readonly string[]) {
+    const isPath = isRelative(request) || posix.isAbsolute(request);
+    const real = this.findReal(request, from, kind, extensions);
+    if (real !== null && isBuiltin(real)) return real;
+    const path = real === null ? null : this.mounts.simulatedPathOf(real);
+    if (path !== null && (this.lastPeek = [path, this.look(path)])[1] !== null) return path;
+    this.lastPeek = null;
+    const bases = isPath ? [posix.dirname(from)] : folders;
+    for (const base of bases) {
+      const found = probe(this, posix.resolve(base, request), extensions);
+      if (found !== null) return found;
+    }
+    return null;
+  }
+
+  private findReal(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+    const realFrom = this.mounts.realPathOf(from);
+    // The host's other files do not exist on the machine, but an installed package may be named by its path.
+    const target = posix.isAbsolute(request)
+      ? (this.mounts.realPathOf(posix.normalize(request)) ?? (isInstalled(request) ? request : null))
+      : request;
+    if (target === null || (realFrom === null && isRelative(request))) return null;
+    try {
+      return resolveCached(target, realFrom ?? this.program, kind, extensions);
+    } catch (error) {
+      const { message, code } = error as NodeJS.ErrnoException;
+      throw Object.assign(new Error(this.mounts.hideRealPaths(message)), { code });
+    }
+  }
+
+  private look(path: string): PeekResult {
+    const real = this.mounts.realPathOf(path);
+    return real !== null && isInstalled(real) && realDisk.kindOf(real) !== null ? 'lower' : this.peek(path);
+  }
+
+  kindOf(path: string): ReturnType<FileView['kindOf']> {
+    const found = this.look(path);
+    if (found === 'lower') return realDisk.kindOf(this.mounts.realPathOf(path) ?? '');
+    return found instanceof Uint8Array ? 'file' : found;
+  }
+
+  read(path: string): string {
+    const found = this.lastPeek?.[0] === path ? this.lastPeek[1] : this.look(path);
+    this.lastPeek = null;
+    if (found instanceof Uint8Array) return new TextDecoder().decode(found);
+    const real = found === 'lower' ? this.mounts.realPathOf(path) : null;
+    if (real !== null && realDisk.kindOf(real) === 'file') return realDisk.read(real);
+    throw Object.assign(new Error(`ENOENT: no such file or directory, open '${path}'`), { code: 'ENOENT', path });
+  }
+
+  /** Describes a module for `compileModule`. */
+  sourceOf(filename: string, text = this.read(filename)): Source {
+    const packageType = this.packageTypeOf(posix.dirname(filename));
+    return { filename, realPath: this.mounts.realPathOf(filename), text, packageType };
+  }
+
+  private packageTypeOf(folder: string): unknown {
+    return memoized(this.packageTypes, folder, () => {
+      const path = posix.join(folder, 'package.json');
+      const real = this.mounts.realPathOf(path);
+      if (real !== null && realDisk.kindOf(real) === 'file')
+        return memoized(realManifests, real, () => parseManifest(realDisk.read(real))).type;
+      const isOnRealDisk = real !== null && realDisk.kindOf(dirname(real)) !== null;
+      if (!isOnRealDisk && this.kindOf(path) === 'file') return parseManifest(this.read(path)).type;
+      const parent = posix.dirname(folder);
+      return parent === folder || folder.endsWith('/node_modules') ? undefined : this.packageTypeOf(parent);
+    });
+  }
+}
+
+function resolveCached(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
+  return memoized(realResolutions, `${kind}\n${from}\n${request}\n${extensions.join()}`, () =>
+    resolveOnRealDisk(request, from, kind, extensions),
+  );
+}
