@@ -5,7 +5,7 @@
 import type { SourceFile, SourceLine, SourceLocation } from '../trace/violation.ts';
 
 /** Frames of the engine, or of detcd's bundle. A browser has only bundles. */
-const internalFrame = /[\\/]dist[\\/]program[\\/]|node:|https?:\/\/|blob:|<anonymous>[):]|\.bundle\.cjs/;
+const internalFrame = /[\\/]dist[\\/]program[\\/]|node:|https?:\/\/|blob:|<anonymous>[):]/;
 
 /**
  * detcd's own `sim` directory, if it runs from its modules. Source maps remove `dist` from a compiled path.

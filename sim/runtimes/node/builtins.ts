@@ -6,8 +6,9 @@ import asyncHooks from 'node:async_hooks';
 import { webcrypto } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { createRequire } from 'node:module';
-import { parseArgs } from 'node:util';
+import { inspect, parseArgs } from 'node:util';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { isolateSetting, reach } from './isolation.ts';
 import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
@@ -23,16 +24,68 @@ export function defineBuiltin(name: string, make: (process: NodeProcess) => obje
 export function builtinOf(process: NodeProcess, specifier: string): object {
   const name = specifier.replace(/^node:/, '');
   const builtins = process.own(builtinsOf);
-  if (!builtins.has(name)) builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
+  if (!builtins.has(name)) {
+    // A process's own exports may still contain shared classes.
+    if (name in companions || name in settings) reachBuiltin(process, name);
+    builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
+  }
   return builtins.get(name) as object;
 }
 
+/** The modules whose objects a program gets through another module, such as a request's socket. */
+const companions: Readonly<Record<string, readonly string[]>> = {
+  http: ['net'],
+  https: ['http', 'tls'],
+  http2: ['tls'],
+  tls: ['net'],
+  net: ['stream'],
+  zlib: ['stream'],
+  stream: ['events'],
+  'dns/promises': ['dns'],
+  'assert/strict': ['assert'],
+};
+
+/** A getter and a setter for state that a module keeps in a variable. */
+type Setting = readonly [get: () => unknown, set: (value: unknown) => unknown];
+
+function accessor(holder: object, name: string): Setting {
+  const { get, set } = Object.getOwnPropertyDescriptor(holder, name) as { get: Callback; set: Callback };
+  return [get.bind(holder), set.bind(holder)];
+}
+
+function methods(holder: object, name: string, ...args: unknown[]): Setting {
+  const [get, set] = ['get', 'set'].map((verb) => (Reflect.get(holder, verb + name) as Callback).bind(holder, ...args));
+  return [get as Callback, set as Callback];
+}
+
+const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
+  events: (real) => [accessor(real, 'defaultMaxListeners'), accessor(real, 'captureRejections')],
+  stream: (real) => [true, false].map((isObjectMode) => methods(real, 'DefaultHighWaterMark', isObjectMode)),
+  buffer: (real) => [accessor(real, 'INSPECT_MAX_BYTES')],
+  net: (real) => ['', 'AttemptTimeout'].map((suffix) => methods(real, `DefaultAutoSelectFamily${suffix}`)),
+  dns: (real) => [methods(real, 'DefaultResultOrder')],
+};
+
+const reachedOf = () => new Set<string>();
+
+/** Returns the thread's instance of a module, and keeps this process's changes to it private. */
+export function reachBuiltin(process: NodeProcess, name: string): object {
+  const load = (): object => requireReal(`node:${name}`);
+  if (process.own(reachedOf).has(name)) return load();
+  process.own(reachedOf).add(name);
+  reach(process, name, () => (name === 'util' ? [load(), inspect.defaultOptions] : [load()]));
+  for (const [get, set] of settings[name]?.(load()) ?? []) isolateSetting(process, get, set);
+  for (const each of companions[name] ?? []) reachBuiltin(process, each);
+  return load();
+}
+
 function sharedBuiltin(process: NodeProcess, name: string): object {
-  const real: object = requireReal(`node:${name}`);
-  if (typeof real === 'function') return real;
+  const real = reachBuiltin(process, name);
+  const overrides = overridesFor(name, real, process);
+  if (Object.keys(overrides).length === 0) return real;
   const members = {
     ...Object.getOwnPropertyDescriptors(real),
-    ...Object.getOwnPropertyDescriptors(overridesFor(name, real, process)),
+    ...Object.getOwnPropertyDescriptors(overrides),
   };
   return Object.create(Object.getPrototypeOf(real), members);
 }

@@ -1,15 +1,15 @@
 /**
- * Bundles users' TypeScript and ESM. The callers are synchronous and esbuild is not, so it runs in a child
+ * Bundles a scenario's file. The callers are synchronous and esbuild is not, so it runs in a child
  * process (bundler_main.ts).
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { execPath } from 'node:process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { execPath, versions } from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { compileFunction } from 'node:vm';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
-import { packageOf } from './files.ts';
+import { cachedOnDisk, contentHash } from './disk_cache.ts';
 
 /** What to bundle, and where the result will run. */
 export interface BundleRequest {
@@ -18,28 +18,53 @@ export interface BundleRequest {
   /**
    * The kind of output to produce:
    *
-   * - `program`: a function body for a simulated process. It has no imports or exports, and loads built-in
-   *   and CommonJS modules through `__detcd` (modules.ts). Its source map assumes that one line precedes it.
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
    * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
    */
-  readonly target: 'program' | 'node' | 'browser';
-  /** ES modules that the simulated process has loaded and must not instantiate again. Default: none. */
-  readonly loaded?: readonly string[];
+  readonly target: 'node' | 'browser';
 }
 
 /** The code with its inline source map, or a message with the location of the first error. */
 export type BundleResult =
   | {
       readonly code: string;
-      /** The ES modules that a program imports, including those in `loaded`. */
-      readonly imported: readonly string[];
+      /** The absolute paths of the files that went into it. */
+      readonly inputs: readonly string[];
     }
   | { readonly error: string };
 
-/** Bundles a module with its imports, and blocks until that is done. */
+const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
+
+/** Bundles a module with its imports, and blocks until that is done. The result is cached on disk. */
 export function bundle(request: BundleRequest): BundleResult {
-  const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
+  const { version } = createRequire(import.meta.url)('esbuild-wasm/package.json') as { readonly version: string };
+  return cachedOnDisk(
+    [request, version, versions.node, readFileSync(main, 'utf8')],
+    () => {
+      const result = runBundler(request);
+      return { result, fingerprint: fingerprintOf(result) };
+    },
+    ({ result, fingerprint }) => 'code' in result && fingerprint === fingerprintOf(result),
+  ).result;
+}
+
+/**
+ * Hashes what a bundle depends on: its inputs, the names of the sources beside them, which may take over an
+ * import, and the configuration and lock files above them.
+ */
+function fingerprintOf(result: BundleResult): string {
+  if ('error' in result) return '';
+  const folders = new Set(result.inputs.map((file) => dirname(file)));
+  const neighbours = [...folders].map((folder) => readdirSync(folder).filter((name) => /\.[cm]?[jt]sx?$/.test(name)));
+  for (const folder of folders) folders.add(dirname(folder));
+  const settings = [...folders].flatMap((folder) => settingsFiles.map((name) => join(folder, name)));
+  const hashes = [...result.inputs, ...settings].map((file) => existsSync(file) && contentHash(readFileSync(file)));
+  return contentHash(JSON.stringify([neighbours, hashes]));
+}
+
+const settingsFiles = ['package.json', 'tsconfig.json', 'tsconfig.base.json', 'package-lock.json', 'pnpm-lock.yaml', 'yarn.lock'];
+
+function runBundler(request: BundleRequest): BundleResult {
   // `--liftoff-only` turns off V8's optimizing WebAssembly compiler. Optimizing esbuild takes seconds of CPU
   // time, which is more than a single build would save.
   const { stdout, stderr, status, signal, error } = spawnSync(execPath, ['--liftoff-only', main], {
@@ -49,17 +74,4 @@ export function bundle(request: BundleRequest): BundleResult {
   });
   if (status === 0) return JSON.parse(stdout) as BundleResult;
   return { error: `the bundler failed: ${error?.message ?? signal ?? stderr}` };
-}
-
-/** Whether Node would load this file as CommonJS, so that it needs no bundling. */
-export function isCommonJs(file: string): boolean {
-  if (/\.(?:cjs|json|node)$/.test(file)) return true;
-  if (/\.(?:mjs|[cm]?tsx?|jsx)$/.test(file)) return false;
-  const manifest = join(packageOf(file), 'package.json');
-  if (existsSync(manifest) && JSON.parse(readFileSync(manifest, 'utf8')).type === 'module') return false;
-  try {
-    return typeof compileFunction(readFileSync(file, 'utf8')) === 'function';
-  } catch {
-    return false;
-  }
 }

@@ -5,7 +5,6 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
-import { programOptions, toFunctionBody } from './bundler_program.ts';
 import { hoistImports, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
@@ -44,11 +43,7 @@ async function startEsbuild(): Promise<typeof Esbuild> {
   return esbuild;
 }
 
-function targetOptions(
-  { file, target, loaded = [] }: BundleRequest,
-  imported: Set<string>,
-): Esbuild.BuildOptions {
-  if (target === 'program') return programOptions(file, new Set(loaded), imported);
+function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'], sourcemap: false };
   return scenarioOptions(file);
@@ -65,22 +60,23 @@ function formatError({ text, location }: Esbuild.Message): string {
 
 async function build(request: BundleRequest): Promise<BundleResult> {
   const esbuild = await startEsbuild();
-  const imported = new Set<string>();
+  const folder = path.dirname(fs.realpathSync(request.file));
   try {
-    const { outputFiles } = await esbuild.build({
-      absWorkingDir: path.dirname(fs.realpathSync(request.file)),
+    const { outputFiles, metafile } = await esbuild.build({
+      absWorkingDir: folder,
       bundle: true,
       format: 'esm',
       target: `node${process.versions.node}`,
       jsx: 'automatic',
       sourcemap: 'inline',
       logLevel: 'silent',
-      ...targetOptions(request, imported),
+      ...targetOptions(request),
+      metafile: true,
       write: false,
     });
     const code = outputFiles.map(({ text }) => text).join('');
-    const adapt = { program: toFunctionBody, node: hoistImports, browser: String }[request.target];
-    return { code: adapt(code), imported: [...imported] };
+    const adapt = { node: hoistImports, browser: String }[request.target];
+    return { code: adapt(code), inputs: Object.keys(metafile.inputs).map((name) => path.resolve(folder, name)) };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;

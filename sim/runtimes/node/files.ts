@@ -33,6 +33,11 @@ export class Mounts implements LowerLayer {
     this.onAdd?.(path, folder);
   }
 
+  /** Returns each mount's simulated path and real directory. */
+  entries(): [path: string, folder: string][] {
+    return [...this.folders];
+  }
+
   find(path: string): FileEntry | null {
     const file = this.realPathOf(path);
     if (file === null || !real.existsSync(file)) return null;

@@ -32,6 +32,12 @@ export interface NodeOptions {
   readonly args?: readonly string[];
   /** The initial contents of each disk, by path. A relative path starts at /app, the program's project. */
   readonly files?: Readonly<Record<string, string>>;
+  /**
+   * Packages to load instead of others, such as `{ bcrypt: 'bcryptjs' }` for a native add-on (default: none).
+   * It applies to every import of the package, also in dependencies. A replacement is a package or a relative
+   * path, and is resolved from the program's entry module.
+   */
+  readonly replace?: Readonly<Record<string, string>>;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
   /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
@@ -59,6 +65,7 @@ const optionsSchema = z
     env: stringsByName,
     args: strings,
     files: stringsByName,
+    replace: z.record(z.string().min(1), z.string().min(1)),
     restart: z.enum(['on-failure', 'always', 'never']),
     mayFail: z.boolean(),
     absent: strings,
@@ -83,6 +90,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     args = [],
     env = {},
     files = {},
+    replace = {},
     restart,
     mayFail = false,
     absent = [],
@@ -96,9 +104,9 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     create(context) {
       const { world } = context;
       const session = sessionOf(world);
-      session.compile(file);
+      session.compile(file, { replace, files });
       world.declare(fullySimulated);
-      const runtime = new NodeRuntime(context, { program: file, args, env }, mayFail);
+      const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
       for (const machine of context.spawn(runtime, restart))
         writeFiles(new ProcessHost(world, machine, () => undefined), files);
       return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };

@@ -22,7 +22,9 @@ import {
   formatCallSite,
   replace,
   markActivity,
+  notSimulatedStub,
 } from './process.ts';
+import { msg } from '../../base/message.ts';
 import { addressOf } from '../../world/dns.ts';
 
 function fraction(): number {
@@ -257,7 +259,34 @@ function installMachine(): void {
   });
 }
 
+/**
+ * Makes `Event` and `File` timestamps use the machine's clock instead of Node's internal one. An event gets
+ * its timestamp when that is first read.
+ */
+function stampWithMachinesTime(): void {
+  const stamps = new WeakMap<object, number>();
+  Object.defineProperty(Event.prototype, 'timeStamp', {
+    get(this: object) {
+      if (!stamps.has(this)) stamps.set(this, currentOrNone()?.uptimeMs ?? 0);
+      return stamps.get(this);
+    },
+  });
+  globalThis.File = new Proxy(File, {
+    construct: (Real, [parts, name, options], target) =>
+      Reflect.construct(
+        Real,
+        [parts, name, { ...options, lastModified: options?.lastModified ?? Date.now() }],
+        target,
+      ),
+  });
+}
+
 export function installDeterministicApis(): void {
+  stampWithMachinesTime();
+  Object.assign(globalThis, { BroadcastChannel: notSimulatedStub('BroadcastChannel') });
+  Object.assign(Atomics, {
+    waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
+  });
   installThreadPool();
   installRandom();
   installMachine();

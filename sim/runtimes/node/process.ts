@@ -15,6 +15,7 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
+import type { SourceMap } from 'node:module';
 import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect } from 'node:util';
@@ -71,6 +72,14 @@ export interface ActiveHandle {
   readonly createdAt?: Error | undefined;
 }
 
+/** A file that a process has loaded. */
+export interface Script {
+  /** The simulated path. */
+  readonly filename: string;
+  readonly realPath: string | null;
+  readonly sourceMap: (() => SourceMap) | undefined;
+}
+
 /** Thrown to unwind the program's stack after it calls `process.exit`. */
 export class Exit extends Error {}
 
@@ -94,6 +103,8 @@ export class NodeProcess {
   wallMs = 0;
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
+  /** The loaded files, by the path that stack traces show. */
+  readonly scripts = new Map<string, Script>();
   readonly activeHandles = new Set<ActiveHandle>();
   /**
    * Callbacks that run once, when the process has finished handling the current event and its event loop is
@@ -275,7 +286,7 @@ export class NodeProcess {
       thrown && {
         name: text(thrown.name),
         message: text(thrown.message),
-        stack: text(thrown.stack ?? thrown.message),
+        stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
       },
     );
     this.isOver = true;
@@ -300,6 +311,17 @@ const { setImmediate: nextRound } = timers;
 /** Returns the simulated process whose code is running now, or null if there is none. */
 export function currentOrNone(): NodeProcess | null {
   return running;
+}
+
+/** Runs `work` while no process is the current one. */
+export function withoutProcess<Result>(work: () => Result): Result {
+  const process = running;
+  running = null;
+  try {
+    return work();
+  } finally {
+    running = process;
+  }
 }
 
 export function current(): NodeProcess {
@@ -414,9 +436,20 @@ export function captureStack(): Error {
   return error;
 }
 
+/** Matches the path, line and column at the end of each frame of a stack trace. */
+export const stackPosition = /(?<=at (?:async )?|\()((?:\/|file:|[A-Z]:)[^\n]*?):(\d+):(\d+)(?=\)?(?: \{)?$)/gm;
+
+/** Returns an error's stack with the real paths of the current process's files, instead of simulated ones. */
+export function realStackOf(error: Pick<Error, 'stack'>): string {
+  return String(error.stack).replace(
+    stackPosition,
+    (_, path: string, line: string, column: string) => `${running?.scripts.get(path)?.realPath ?? path}:${line}:${column}`,
+  );
+}
+
 /** Returns the innermost stack frame in the user's own code or, if there is none, in a package. */
 export function locationOf(error = captureStack()): Located {
-  return locate(String(error.stack));
+  return locate(realStackOf(error));
 }
 
 /**

@@ -7,10 +7,9 @@ import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
-import { msg } from '../../base/message.ts';
 import { builtinOf, defineBuiltin } from './builtins.ts';
 import { fileError } from './fs.ts';
-import { Exit, type NodeProcess, notSimulatedStub } from './process.ts';
+import { Exit, type NodeProcess } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 
 /**
@@ -76,10 +75,6 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
       loadEnvFile: (path = '.env') =>
         Object.assign(variables, parseEnv(fs().readFileSync(path, 'utf8')), { ...variables }),
       emitWarning: (warning: string | Error) => process.system.send.log('warning', String(warning)),
-      dlopen: notSimulatedStub(
-        'process.dlopen',
-        msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),
-      ),
       abort: () => exit(134),
       exit,
       kill(target: number, name: NodeJS.Signals | 0 = 'SIGTERM'): boolean {

@@ -23,6 +23,19 @@ export interface ProgramOptions {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** See `NodeOptions.replace`. */
+  readonly replace?: Readonly<Record<string, string>>;
+  /** What a child of `program` runs instead of it. See `childProgram`. */
+  readonly child?: {
+    readonly entry: string;
+    readonly source?: string;
+    readonly mounts: readonly (readonly [path: string, folder: string])[];
+  };
+}
+
+/** The options of `node` that affect which modules a program can import. */
+export interface ProgramFiles extends Pick<ProgramOptions, 'replace'> {
+  readonly files?: Readonly<Record<string, string>>;
 }
 
 /** What a process executes: a user's program, or a built-in one that the worker's entry point registers. */
@@ -55,7 +68,7 @@ export type TurnEvent =
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
-  compile(file: string): void;
+  compile(file: string, options: ProgramFiles): void;
   /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
   openInspector(port: number): string | undefined;
   waitForDebugger(): void;
@@ -92,7 +105,7 @@ export function createProxy(send: (call: NamedCall) => unknown): unknown {
   );
 }
 
-const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
+const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):])/;
 
 /**
  * Removes Node's and detcd's stack frames from a text, because they differ between versions. It also handles

@@ -12,14 +12,14 @@ import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/process.ts';
 import type { World } from '../../run/world.ts';
 import { Channel } from './channel.ts';
-import type { WorkerCalls, WorldCalls } from './protocol.ts';
+import type { ProgramFiles, WorkerCalls, WorldCalls } from './protocol.ts';
 
 /**
  * The maximum wall time for which a program may run in response to one event. Beyond it, the program is
  * reported as stuck.
  */
 const turnMsMax = 10_000;
-/** The maximum wall time for starting the worker thread or for bundling a program. */
+/** The maximum wall time for starting the worker thread or for compiling a module. */
 const prepareMsMax = 120_000;
 
 class WorkerThread {
@@ -52,8 +52,8 @@ class WorkerThread {
     // Ignore 'error' events. This thread is blocked during calls and would not receive them, so it detects
     // the worker's death by its missing heartbeats.
     this.worker.on('error', () => undefined).unref();
-    this.channel = new Channel({ port: port1, shared }, (ms, isBundling) =>
-      this.onSilence(ms, Math.max(this.timeoutMs, isBundling ? prepareMsMax : 0)),
+    this.channel = new Channel({ port: port1, shared }, (ms, isCompiling) =>
+      this.onSilence(ms, Math.max(this.timeoutMs, isCompiling ? prepareMsMax : 0)),
     );
     this.call(prepareMsMax, (worker) => {
       // This empty call blocks until the worker is ready, so that the worker's startup does not count against
@@ -170,9 +170,9 @@ export class WorkerSession {
     this.thread.openSessions++;
   }
 
-  /** Compiles a program in the worker. Throws UsageError if it has a syntax error or cannot be bundled. */
-  compile(file: string): void {
-    this.thread.call(prepareMsMax, (worker) => worker.compile(file));
+  /** Compiles a program in the worker. Throws UsageError if it has a syntax error or a missing import. */
+  compile(file: string, options: ProgramFiles = {}): void {
+    this.thread.call(prepareMsMax, (worker) => worker.compile(file, options));
   }
 
   /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */

@@ -4,11 +4,11 @@
  */
 import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
-import { UsageError } from '../../base/usage_error.ts';
 import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
 import { Channel } from './channel.ts';
-import { compileModule, installGlobals, startProgram } from './modules.ts';
+import { checkProgram, installModules, startProgram } from './modules.ts';
+import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
 import { installFs } from './fs.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
@@ -35,7 +35,6 @@ type Served = {
 
 function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions): Served {
   const processes = new Map<number, NodeProcess>();
-  const globals = installGlobals();
   const heartbeat = channel.heartbeat.bind(channel);
   const { open, url, waitForDebugger } = inspector;
   function* release(ids: readonly number[]): Generator<Turn, void> {
@@ -44,18 +43,21 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
       if (process === undefined) continue;
       processes.delete(id);
       process.isOver = true;
-      globals.switchTo(process.spec.session);
+      switchTo(process);
       yield { process, work: () => process.cleanups.forEach((each) => process.attempt(each)) };
     }
   }
   return {
-    compile,
+    compile: (file, options) => outsideProcesses(() => checkProgram(file, options)),
     openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
     turn(id, nowNs, wallMs, event) {
-      if (event[0] === 'start') processes.set(id, new NodeProcess(event[1], nowNs, channel.other));
+      if (event[0] === 'start') {
+        switchTo(null);
+        processes.set(id, new NodeProcess(event[1], nowNs, channel.other));
+      }
       const process = processes.get(id) as NodeProcess;
-      globals.switchTo(process.spec.session);
+      switchTo(process);
       process.nowNs = nowNs;
       process.wallMs = wallMs;
       return takeTurns(
@@ -69,21 +71,11 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
         release([...processes].flatMap(([id, { spec }]) => (spec.session === session ? [id] : []))),
         heartbeat,
       );
-      globals.discard(session);
+      restoreSharedObjects();
       // Close the inspector. Otherwise Node would silently wait for the debugger to detach.
       if (url() !== undefined) inspector.close();
     },
   };
-}
-
-function compile(file: string): void {
-  try {
-    compileModule(file);
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    // The first line of a SyntaxError's stack names the file and the line.
-    throw new UsageError(`${error.stack?.split('\n')[0] ?? file}: ${error.message}`);
-  }
 }
 
 /**
@@ -143,5 +135,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installSockets();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);
+  installModules();
   return channel.serve();
 }

@@ -17,10 +17,10 @@ import { NodeRuntime } from './supervisor.ts';
 import type { SystemCalls } from './system_calls.ts';
 
 /** Options of `nodeWorkload`. They mean the same as for `node`. */
-export type NodeWorkloadOptions = Pick<NodeOptions, 'env' | 'absent'>;
+export type NodeWorkloadOptions = Pick<NodeOptions, 'env' | 'absent' | 'replace'>;
 
 const optionsSchema = z
-  .strictObject({ env: z.record(z.string(), z.string()), absent: z.array(z.string()) })
+  .strictObject({ env: z.record(z.string(), z.string()), absent: z.array(z.string()), replace: z.record(z.string().min(1), z.string().min(1)) })
   .partial();
 
 /**
@@ -46,15 +46,15 @@ const optionsSchema = z
  */
 export function nodeWorkload(program: string, options: NodeWorkloadOptions = {}): WorkloadProgram {
   checkInput(z.object({ program: z.string().min(1) }), { program }, 'nodeWorkload()');
-  const { env = {}, absent = [] } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
+  const { env = {}, absent = [], replace = {} } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
   const file = findProgram('nodeWorkload', program, new Error().stack);
   return {
     runtime: 'node',
     create(context): WorkloadRuntime {
       const session = sessionOf(context.world);
-      session.compile(file);
+      session.compile(file, { replace });
       context.world.declare(fullySimulated);
-      const executable = { program: file, args: [], env, isWorkload: true };
+      const executable = { program: file, args: [], env, replace, isWorkload: true };
       const runtime = new NodeRuntime(context, executable, false, failureHint);
       const processes = new WeakMap<ProcessHost, WorkloadProcess>();
       return {

@@ -30,8 +30,6 @@ export class Loader {
   readonly mounts: Mounts;
   readonly resolver: Resolver;
   readonly Module: ModuleClass;
-  /** The loaded files, by the name that V8 has for their code. */
-  readonly scripts = new Map<string, Pick<Source, 'filename' | 'realPath'> & Pick<CompiledModule, 'sourceMap'>>();
   /** The simulated path of the entry module. */
   main = '';
   private readonly esModules = new Map<string, EsModule>();
@@ -59,7 +57,7 @@ export class Loader {
   compile(source: Source): CompiledModule {
     const compiled = compileModule(source);
     const { filename, realPath } = source;
-    this.scripts.set(scriptNameOf(source), { ...compiled, filename, realPath });
+    this.process.scripts.set(scriptNameOf(source), { filename, realPath, sourceMap: compiled.sourceMap });
     reachGlobals(this.process, compiled.globals);
     return compiled;
   }
@@ -86,6 +84,11 @@ export class Loader {
     const module = this.moduleOf(specifier, from);
     await (module instanceof EsModule ? module.import() : module.evaluate());
     return module.namespace;
+  }
+
+  /** Like `import`, for the simulated path of an ES module. */
+  importFile(filename: string): Promise<object> {
+    return this.import(pathToFileURL(filename).href, filename);
   }
 
   /** `module.syncBuiltinESMExports`. */
@@ -140,7 +143,7 @@ export class Loader {
   private moduleOf(specifier: string, from: string): EsModule | ForeignModule {
     if (specifier.startsWith('data:')) return this.esModules.get(specifier) ?? this.dataModule(specifier);
     const [request, suffix] = parseSpecifier(specifier);
-    const filename = this.resolveImport(request, from);
+    const filename = this.esModules.has(request) ? request : this.resolveImport(request, from);
     if (isBuiltin(filename)) {
       const name = `node:${filename.replace(/^node:/, '')}`;
       return this.foreignModule(name, false, () => builtinOf(this.process, name));

@@ -1,0 +1,31 @@
+/**
+ * Stack traces as a program sees them. Its files have their simulated paths, TypeScript has its source
+ * positions, and nothing shows where detcd is installed. Programs send stacks to each other, so a real path
+ * would make a run differ between hosts. `realStackOf` (process.ts) restores the real paths for reports.
+ */
+import { internalBinding, requireInternal } from '../internals.ts';
+import { type Callback, currentOrNone, type NodeProcess, stackPosition } from '../process.ts';
+
+function mapFrame(process: NodeProcess, frame: string): string {
+  return frame.replace(stackPosition, (position, path: string, line: string, column: string) => {
+    const script = process.scripts.get(path);
+    if (script === undefined) return position.replace(/^.*[\\/]dist[\\/]program[\\/]/, '/detcd/dist/program/');
+    const entry = script.sourceMap?.().findEntry(Number(line) - 1, Number(column) - 1);
+    return entry !== undefined && 'originalLine' in entry
+      ? `${path}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
+      : position;
+  });
+}
+
+/** Post-processes the text of every stack trace. A program's `Error.prepareStackTrace` still comes first. */
+export function installStackTraces(): void {
+  const { prepareStackTraceCallback } = requireInternal('internal/errors') as Record<string, Callback>;
+  const { setPrepareStackTraceCallback } = internalBinding('errors') as Record<string, Callback>;
+  setPrepareStackTraceCallback?.((global: unknown, error: unknown, frames: readonly unknown[]) => {
+    const [stack, process] = [prepareStackTraceCallback?.(global, error, frames), currentOrNone()];
+    if (typeof stack !== 'string' || process === null) return stack;
+    // The message may contain another stack, which has been mapped already.
+    const lines = stack.split('\n');
+    return lines.map((line, at) => (at < lines.length - frames.length ? line : mapFrame(process, line))).join('\n');
+  });
+}
