@@ -181,6 +181,11 @@ export function installModules(): void {
     defineGlobal(name, (process) => builtinOf(process, name), Reflect.get(globalThis, name));
   for (const name of fetchGlobals)
     if (name in globalThis) defineGlobal(name, (process) => process.own(undiciOf)[name]);
+  // Node loads its own undici when these are first inspected.
+  for (const name of ['MessageEvent', 'CloseEvent']) Reflect.get(globalThis, name);
+  // Node's undici leaves its connection pool where a program's copy would find it.
+  for (const key of Object.getOwnPropertySymbols(globalThis))
+    if (key.description?.startsWith('undici.') === true) Reflect.set(globalThis, key, undefined);
   // `path.resolve` calls the real `process.cwd`.
   const folder = thread.cwd();
   thread.cwd = () => currentOrNone()?.api.cwd?.() ?? folder;

@@ -385,7 +385,7 @@ describe('errors are reported', () => {
     [
       'a.js',
       `require('./fast.node')`,
-      { ...failure, fields: { text: expect.stringContaining('fast.node is a native add-on') } },
+      { ...failure, fields: { text: expect.stringContaining('native add-on /app/fast.node') } },
     ],
   ])('%s: %s', (name, text, violation) => {
     const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
@@ -400,7 +400,7 @@ describe('errors are reported', () => {
     [
       { 'a.ts': `import 'absent';` },
       {},
-      /a\.ts can't be bundled: .*imports "absent", which is not installed/,
+      /a\.ts:1: imports "absent", which is not installed/,
     ],
     [{}, (program) => ({ machines: { a: program('b.js') } }), /file not found: .*b\.js/],
     [

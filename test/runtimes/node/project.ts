@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { completeScenario } from '../../../sim/api/complete_scenario.ts';
 import type { LogRecord } from '../../../sim/run/logs.ts';
@@ -17,8 +17,10 @@ export function project(files: Readonly<Record<string, string>>): string {
   installIn(folder);
   for (const name of ['etcd3', 'vitest'])
     symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name));
-  for (const [name, text] of Object.entries({ 'package.json': '{}', ...files }))
+  for (const [name, text] of Object.entries({ 'package.json': '{}', ...files })) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), text);
+  }
   return folder;
 }
 

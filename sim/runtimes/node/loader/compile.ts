@@ -156,7 +156,7 @@ function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOption
       options.useDefineForClassFields ?? !(hasOldTarget || (decoratorMetadata && options.target === undefined)),
     react:
       options.jsx === 'react' ? { runtime: 'classic', pragma, pragmaFrag } : { runtime: 'automatic', importSource },
-  } as Swc.TransformConfig;
+  };
   try {
     const { code, map = '' } = (requireReal('@swc/wasm') as typeof Swc).transformSync(text, {
       filename,
@@ -165,13 +165,14 @@ function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOption
       inputSourceMap: false,
       inlineSourcesContent: false,
       module,
+      // The package's type definitions lag behind its options.
       jsc: {
         target: 'esnext',
         parser: { syntax: 'typescript', decorators: true, tsx: filename.endsWith('x') },
         transform,
         keepClassNames: true,
         experimental: { keepImportAttributes: true },
-      },
+      } as unknown as Swc.JscConfig,
     });
     return { code, map };
   } catch (error) {

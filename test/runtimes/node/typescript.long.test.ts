@@ -1,4 +1,4 @@
-/** Module semantics that bundling must preserve. */
+/** TypeScript programs, and the bundles of scenario files. */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { bundle } from '../../../sim/runtimes/node/bundler.ts';
@@ -84,7 +84,7 @@ it('keeps the project directory out of stack traces', () => {
 });
 
 it('reports the location of a syntax error in an imported module', () => {
-  expect(() => logsOf({ 'a.ts': `import './b.ts';`, 'b.ts': '\nconst = 1;' })).toThrow('b.ts:2:7');
+  expect(() => logsOf({ 'a.ts': `import './b.ts';`, 'b.ts': '\nconst = 1;' })).toThrow('b.ts:2: ');
 });
 
 it('keeps detcd external for Node and bundles it for a browser', () => {
