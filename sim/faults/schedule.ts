@@ -11,6 +11,7 @@ import type { ActionOf, Fields } from './fields.ts';
 import { networkFaults } from './network.ts';
 import { endFaults, lifeFaults } from './process.ts';
 import type { FaultTrigger } from './trigger.ts';
+import { tcpFaults } from './tcp.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
@@ -35,6 +36,7 @@ const goal = fault('goal', { goal: z.string() })({
 export const genericFaults = [
   ...lifeFaults,
   ...networkFaults,
+  ...tcpFaults,
   ...endFaults,
   ...clockFaults,
   ...diskFaultRecords,
