@@ -5,7 +5,7 @@
 import asyncHooks from 'node:async_hooks';
 import { webcrypto } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { createRequire } from 'node:module';
+import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
 import { inspect, parseArgs } from 'node:util';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isolateSetting, reach } from './isolation.ts';
@@ -18,6 +18,11 @@ const builtinsOf = () => new Map<string, object>();
 /** Makes `require(name)` return what `make` creates, once for each process. `name` has no `node:` prefix. */
 export function defineBuiltin(name: string, make: (process: NodeProcess) => object): void {
   factories.set(name, make);
+}
+
+/** Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread. */
+export function isBuiltin(specifier: string): boolean {
+  return isPublicOrInternal(specifier) && !/^(?:node:)?internal\//.test(specifier);
 }
 
 /** Returns a built-in module as this process sees it. */

@@ -2,11 +2,11 @@
  * Starts a program in a process: its loader (loader/), its globals, its preloaded modules and its entry
  * module. It also checks a program before a run, so that a typo is a usage error instead of a violation.
  */
-import { createRequire, isBuiltin } from 'node:module';
+import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 import thread from 'node:process';
 import { UsageError } from '../../base/usage_error.ts';
-import { builtinOf, defineBuiltin, reachBuiltin } from './builtins.ts';
+import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from './builtins.ts';
 import { Mounts, packageOf } from './files.ts';
 import { defineGlobal, privateGlobals } from './globals.ts';
 import { internalBinding } from './internals.ts';

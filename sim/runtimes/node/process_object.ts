@@ -1,13 +1,12 @@
 /** The `process` and `console` objects of a simulated process. */
 import { Console } from 'node:console';
 import type * as NodeFs from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { constants } from 'node:os';
 import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
-import { builtinOf, defineBuiltin } from './builtins.ts';
+import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import { fileError } from './fs.ts';
 import { Exit, type NodeProcess } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';

@@ -175,6 +175,13 @@ export class FileSystem {
     return entry?.isDirectory === true ? directory : entry;
   }
 
+  /** Returns what is at `path` without faults or latency. `lower` means that the lower layer decides. */
+  peek(path: string): Uint8Array | 'lower' | 'directory' | null {
+    const entry = this.find(path);
+    if (entry === null) return null;
+    return entry.isDirectory ? 'directory' : (this.disk.peek(path.slice(1)) ?? 'lower');
+  }
+
   /** Like `find`, but throws a FileError for `syscall` if the path does not exist or has the wrong type. */
   require(path: string, syscall: string, isDirectory?: boolean): FileEntry {
     const entry = this.find(path);

@@ -5,11 +5,11 @@
  *     Module.prototype.require -> Module._load -> Module._resolveFilename
  *       -> Module.prototype.load -> Module._extensions[extension] -> Module.prototype._compile
  */
-import RealModule, { isBuiltin } from 'node:module';
+import RealModule from 'node:module';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
-import { builtinOf } from '../builtins.ts';
+import { builtinOf, isBuiltin } from '../builtins.ts';
 import { type Callback, locationOf } from '../process.ts';
 import { addOnError } from './add_ons.ts';
 import type { Loader } from './loader.ts';
@@ -98,7 +98,7 @@ export function createModuleClass(loader: Loader): ModuleClass {
     _preloadModules: (requests: string[] = []) => requests.forEach((each) => Module._load(each)),
     globalPaths: [],
     builtinModules: builtinModules.filter((name) => !name.startsWith('internal/')),
-    isBuiltin: (name: string) => isBuiltin(name),
+    isBuiltin,
     wrapper: [...wrapper],
     wrap: (script: string) => wrapper.join(script),
     runMain: (entry = process.api.argv?.[1] ?? '') => Module._load(entry, null, true),

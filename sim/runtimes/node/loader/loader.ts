@@ -2,10 +2,9 @@
  * One process's module loader. It connects CommonJS (commonjs.ts) and ES modules (esm.ts), so that a file has
  * one instance however it is loaded.
  */
-import { isBuiltin } from 'node:module';
 import { posix } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { builtinOf } from '../builtins.ts';
+import { builtinOf, isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
 import { reachGlobals } from '../isolation.ts';
 import type { NodeProcess } from '../process.ts';

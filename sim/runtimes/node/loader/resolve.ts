@@ -7,10 +7,11 @@
  * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
  */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
-import { createRequire, isBuiltin } from 'node:module';
+import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
+import { isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
 import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
@@ -112,7 +113,8 @@ function resolvePackage(request: string, from: string, kind: RequestKind): strin
   // TypeScript may be written for a bundler, which accepts what either resolver accepts.
   for (const resolve of needsSwc(from) ? resolvers : resolvers.slice(0, 1))
     try {
-      return resolve();
+      const found = resolve();
+      return isAbsolute(found) || isBuiltin(found) ? found : null;
     } catch (error) {
       if (!String((error as NodeJS.ErrnoException).code).endsWith('MODULE_NOT_FOUND')) failure ??= error;
     }
