@@ -7,7 +7,7 @@ import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
-import { fileError } from './fs.ts';
+import { fileError } from './fs/errors.ts';
 import { Exit, type NodeProcess } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 
