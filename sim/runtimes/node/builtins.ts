@@ -59,7 +59,9 @@ function accessor(holder: object, name: string): Setting {
 }
 
 function methods(holder: object, name: string, ...args: unknown[]): Setting {
-  const [get, set] = ['get', 'set'].map((verb) => (Reflect.get(holder, verb + name) as Callback).bind(holder, ...args));
+  const [get, set] = ['get', 'set'].map((verb) =>
+    (Reflect.get(holder, verb + name) as Callback).bind(holder, ...args),
+  );
   return [get as Callback, set as Callback];
 }
 

@@ -37,7 +37,9 @@ const main = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
 
 /** Bundles a module with its imports, and blocks until that is done. The result is cached on disk. */
 export function bundle(request: BundleRequest): BundleResult {
-  const { version } = createRequire(import.meta.url)('esbuild-wasm/package.json') as { readonly version: string };
+  const { version } = createRequire(import.meta.url)('esbuild-wasm/package.json') as {
+    readonly version: string;
+  };
   return cachedOnDisk(
     [request, version, versions.node, readFileSync(main, 'utf8')],
     () => {
@@ -55,14 +57,25 @@ export function bundle(request: BundleRequest): BundleResult {
 function fingerprintOf(result: BundleResult): string {
   if ('error' in result) return '';
   const folders = new Set(result.inputs.map((file) => dirname(file)));
-  const neighbours = [...folders].map((folder) => readdirSync(folder).filter((name) => /\.[cm]?[jt]sx?$/.test(name)));
+  const neighbours = [...folders].map((folder) =>
+    readdirSync(folder).filter((name) => /\.[cm]?[jt]sx?$/.test(name)),
+  );
   for (const folder of folders) folders.add(dirname(folder));
   const settings = [...folders].flatMap((folder) => settingsFiles.map((name) => join(folder, name)));
-  const hashes = [...result.inputs, ...settings].map((file) => existsSync(file) && contentHash(readFileSync(file)));
+  const hashes = [...result.inputs, ...settings].map(
+    (file) => existsSync(file) && contentHash(readFileSync(file)),
+  );
   return contentHash(JSON.stringify([neighbours, hashes]));
 }
 
-const settingsFiles = ['package.json', 'tsconfig.json', 'tsconfig.base.json', 'package-lock.json', 'pnpm-lock.yaml', 'yarn.lock'];
+const settingsFiles = [
+  'package.json',
+  'tsconfig.json',
+  'tsconfig.base.json',
+  'package-lock.json',
+  'pnpm-lock.yaml',
+  'yarn.lock',
+];
 
 function runBundler(request: BundleRequest): BundleResult {
   // `--liftoff-only` turns off V8's optimizing WebAssembly compiler. Optimizing esbuild takes seconds of CPU

@@ -76,7 +76,10 @@ async function build(request: BundleRequest): Promise<BundleResult> {
     });
     const code = outputFiles.map(({ text }) => text).join('');
     const adapt = { node: hoistImports, browser: String }[request.target];
-    return { code: adapt(code), inputs: Object.keys(metafile.inputs).map((name) => path.resolve(folder, name)) };
+    return {
+      code: adapt(code),
+      inputs: Object.keys(metafile.inputs).map((name) => path.resolve(folder, name)),
+    };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;

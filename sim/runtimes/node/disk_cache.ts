@@ -14,7 +14,12 @@ const entryAgeMsMax = 30 * 24 * 3_600_000;
 const folder = findFolder(thread.env);
 const temporarySuffix = `.${thread.pid}-${threadId}`;
 
-function findFolder({ DETCD_CACHE_DIR, XDG_CACHE_HOME, LOCALAPPDATA, HOME }: NodeJS.ProcessEnv): string | null {
+function findFolder({
+  DETCD_CACHE_DIR,
+  XDG_CACHE_HOME,
+  LOCALAPPDATA,
+  HOME,
+}: NodeJS.ProcessEnv): string | null {
   if (DETCD_CACHE_DIR !== undefined) return DETCD_CACHE_DIR || null;
   const parent = XDG_CACHE_HOME || LOCALAPPDATA || (HOME && join(HOME, '.cache'));
   return parent ? join(parent, 'detcd') : null;

@@ -18,7 +18,8 @@ import { msg } from '../../base/message.ts';
 import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProcess } from './process.ts';
 
 // Programs may replace these.
-const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } = Reflect;
+const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } =
+  Reflect;
 const { is } = Object;
 
 type Properties = Readonly<Record<PropertyKey, unknown>>;
@@ -54,7 +55,9 @@ class Snapshot {
   keysThatDiffer(other: Snapshot): PropertyKey[] {
     const fields = ['value', 'get', 'set', 'writable', 'enumerable'] as const;
     return [...new Set([...this.descriptors.keys(), ...other.descriptors.keys()])].filter((key) => {
-      const [own, others] = [this, other].map(({ descriptors }) => descriptors.get(key) as Properties | undefined);
+      const [own, others] = [this, other].map(
+        ({ descriptors }) => descriptors.get(key) as Properties | undefined,
+      );
       return fields.some((field) => !is(own?.[field], others?.[field]));
     });
   }
@@ -109,7 +112,8 @@ class Overlay {
     each.isRedefined = false;
     const state = new Snapshot(each.object);
     const keys = state.keysThatDiffer(each.original);
-    if (keys.length > 0 || state.prototype !== each.original.prototype) this.patches.set(each, { state, keys });
+    if (keys.length > 0 || state.prototype !== each.original.prototype)
+      this.patches.set(each, { state, keys });
     else this.patches.delete(each);
   }
 }
@@ -167,7 +171,11 @@ export function addToggle(process: NodeProcess, toggle: Toggle): () => void {
 }
 
 /** Gives a process its own value of a setting that Node keeps in a variable, such as a stream default. */
-export function isolateSetting<Value>(process: NodeProcess, get: () => Value, set: (value: Value) => void): void {
+export function isolateSetting<Value>(
+  process: NodeProcess,
+  get: () => Value,
+  set: (value: Value) => void,
+): void {
   const original = get();
   let own = original;
   addToggle(process, {
@@ -181,9 +189,15 @@ export function isolateSetting<Value>(process: NodeProcess, get: () => Value, se
 /** Whether programs may keep state in an object or patch it. Most functions are only ever called. */
 function isWorthWatching(value: unknown): value is object {
   if (typeof value === 'function')
-    return /^[A-Z]/.test(value.name) || Object.keys(value).length > 0 || ownKeys(Object(value.prototype)).length > 1;
+    return (
+      /^[A-Z]/.test(value.name) ||
+      Object.keys(value).length > 0 ||
+      ownKeys(Object(value.prototype)).length > 1
+    );
   // The state of an emitter, such as an agent, belongs to Node.
-  return typeof value === 'object' && value !== null && !types.isProxy(value) && !Object.hasOwn(value, '_events');
+  return (
+    typeof value === 'object' && value !== null && !types.isProxy(value) && !Object.hasOwn(value, '_events')
+  );
 }
 
 /** Watches the objects that data properties and prototypes lead to from `roots`. */
@@ -208,7 +222,11 @@ function watchFrom(roots: readonly unknown[]): Watched[] {
 export function reach(process: NodeProcess, name: string, load: () => readonly unknown[]): void {
   const { reached, roots } = process.own(overlayOf);
   if (roots.has(name)) return;
-  if (!groups.has(name)) groups.set(name, outsideProcesses(() => watchFrom(load())));
+  if (!groups.has(name))
+    groups.set(
+      name,
+      outsideProcesses(() => watchFrom(load())),
+    );
   roots.add(name);
   for (const each of groups.get(name) ?? []) reached.add(each);
 }
@@ -243,12 +261,19 @@ function reversible(target: unknown, key: PropertyKey, descriptor: unknown): unk
   each.isRedefined = true;
   active?.reached.add(each);
   const existing = getOwnPropertyDescriptor(each.object, key);
-  if (existing?.configurable !== false) return Object.create(descriptor as object, { configurable: { value: true } });
-  return existing.writable === true ? Object.create(descriptor as object, { writable: { value: true } }) : descriptor;
+  if (existing?.configurable !== false)
+    return Object.create(descriptor as object, { configurable: { value: true } });
+  return existing.writable === true
+    ? Object.create(descriptor as object, { writable: { value: true } })
+    : descriptor;
 }
 
 /** Replaces a built-in function, and keeps its name and length. */
-function intercept(holder: object, name: string, make: (original: Callback) => (...args: never[]) => unknown): void {
+function intercept(
+  holder: object,
+  name: string,
+  make: (original: Callback) => (...args: never[]) => unknown,
+): void {
   const original = Reflect.get(holder, name) as Callback;
   const identity = { name: { value: name }, length: { value: original.length } };
   defineProperty(holder, name, { value: Object.defineProperties(make(original), identity) });
@@ -262,8 +287,11 @@ export function installIsolation(privateGlobals: ReadonlySet<string>): void {
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => !privateGlobals.has(name));
   globalNames = new RegExp(`\\b(?:${names.filter((name) => /^\w+$/.test(name)).join('|')})\\b`, 'g');
   for (const holder of [Object, Reflect])
-    intercept(holder, 'defineProperty', (define) => (target: unknown, key: PropertyKey, descriptor: unknown) =>
-      define(target, key, reversible(target, key, descriptor)),
+    intercept(
+      holder,
+      'defineProperty',
+      (define) => (target: unknown, key: PropertyKey, descriptor: unknown) =>
+        define(target, key, reversible(target, key, descriptor)),
     );
   intercept(Object, 'defineProperties', (define) => (target: unknown, all: Properties) => {
     if (!watched.has(target)) return define(target, all);

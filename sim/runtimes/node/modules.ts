@@ -43,11 +43,20 @@ function loaderOf(process: NodeProcess): Loader {
  */
 export function childProgram(
   parent: NodeProcess,
-  { entry, source, args, env }: Pick<ProgramOptions, 'args' | 'env'> & { readonly entry: string; readonly source?: string | undefined },
+  {
+    entry,
+    source,
+    args,
+    env,
+  }: Pick<ProgramOptions, 'args' | 'env'> & { readonly entry: string; readonly source?: string | undefined },
 ): ProgramOptions {
   const { program, replace = {} } = programs.get(parent)?.start as ProgramOptions;
   const loader = loaderOf(parent);
-  const child = { entry: loader.absolute(entry), mounts: loader.mounts.entries(), ...(source !== undefined && { source }) };
+  const child = {
+    entry: loader.absolute(entry),
+    mounts: loader.mounts.entries(),
+    ...(source !== undefined && { source }),
+  };
   return { program, replace, args, env, child };
 }
 
@@ -55,7 +64,8 @@ export function childProgram(
 export function startProgram(process: NodeProcess, start: ProgramOptions): Readonly<StartedProgram> {
   const { program, child, replace = {} } = start;
   const mounts = new Mounts(process.system.send.mount);
-  for (const [path, folder] of child?.mounts ?? [['/app', packageOf(program)] as const]) mounts.add(path, folder);
+  for (const [path, folder] of child?.mounts ?? [['/app', packageOf(program)] as const])
+    mounts.add(path, folder);
   const peek = (path: string): PeekResult => {
     const result = process.system.call.file(['peek', [path]]);
     return 'value' in result ? (result.value as PeekResult) : null;
@@ -75,20 +85,27 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   const started = runEntry(loader, entry, start);
   if (started.done === undefined) return started;
   process.isLoading = true;
-  started.done.catch((error: unknown) => process.onUncaught(error)).finally(() => (process.isLoading = false));
+  started.done
+    .catch((error: unknown) => process.onUncaught(error))
+    .finally(() => (process.isLoading = false));
   return started;
 }
 
 /** Returns the values of one of Node's options, from NODE_OPTIONS and then from the command line. */
 function optionValues({ api }: NodeProcess, { env }: ProgramOptions, names: readonly string[]): string[] {
-  const words = (env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) => word.replaceAll('"', ''));
-  const all = [...words, ...((Reflect.get(api, 'execArgv') ?? []) as string[])].flatMap((word) => word.split(/(?<=^--\w+)=/));
+  const words = (env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
+    word.replaceAll('"', ''),
+  );
+  const all = [...words, ...((Reflect.get(api, 'execArgv') ?? []) as string[])].flatMap((word) =>
+    word.split(/(?<=^--\w+)=/),
+  );
   return all.filter((_, at) => names.includes(all[at - 1] ?? ''));
 }
 
 function runEntry(loader: Loader, entry: string, start: ProgramOptions): StartedProgram {
   const { process, Module, resolver } = loader;
-  for (const request of optionValues(process, start, ['--require', '-r'])) new Module('internal/preload').require(request);
+  for (const request of optionValues(process, start, ['--require', '-r']))
+    new Module('internal/preload').require(request);
   const text = start.child?.source;
   const filename = (loader.main = text === undefined ? Module._resolveFilename(entry, null, true) : entry);
   const started: StartedProgram = { exports: undefined };
@@ -123,7 +140,9 @@ export function checkProgram(program: string, { replace = {}, files = {} }: Prog
   if (checkedPrograms.has(key)) return;
   const mounts = new Mounts();
   mounts.add('/app', packageOf(program));
-  const given = new Map(Object.entries(files).map(([name, text]) => [posix.resolve('/app', name), Buffer.from(text)]));
+  const given = new Map(
+    Object.entries(files).map(([name, text]) => [posix.resolve('/app', name), Buffer.from(text)]),
+  );
   const isFolder = (path: string): boolean => [...given.keys()].some((each) => each.startsWith(`${path}/`));
   const peek = (path: string): PeekResult => given.get(path) ?? (isFolder(path) ? 'directory' : 'lower');
   const resolver = new Resolver(mounts, peek, program, replace);
@@ -169,7 +188,8 @@ function installDynamicImport(): void {
     const process = current();
     const loader = loaderOf(process);
     const referrer = String(rest.at(-1));
-    const from = process.scripts.get(referrer)?.filename ?? (referrer.startsWith('/') ? referrer : loader.main);
+    const from =
+      process.scripts.get(referrer)?.filename ?? (referrer.startsWith('/') ? referrer : loader.main);
     return loader.import(specifier, from);
   });
 }

@@ -440,13 +440,15 @@ export function captureStack(): Error {
 }
 
 /** Matches the path, line and column at the end of each frame of a stack trace. */
-export const stackPosition = /(?<=at (?:async )?|\()((?:\/|file:|[A-Z]:)[^\n]*?):(\d+):(\d+)(?=\)?(?: \{)?$)/gm;
+export const stackPosition =
+  /(?<=at (?:async )?|\()((?:\/|file:|[A-Z]:)[^\n]*?):(\d+):(\d+)(?=\)?(?: \{)?$)/gm;
 
 /** Returns an error's stack with the real paths of the current process's files, instead of simulated ones. */
 export function realStackOf(error: Pick<Error, 'stack'>): string {
   return String(error.stack).replace(
     stackPosition,
-    (_, path: string, line: string, column: string) => `${running?.scripts.get(path)?.realPath ?? path}:${line}:${column}`,
+    (_, path: string, line: string, column: string) =>
+      `${running?.scripts.get(path)?.realPath ?? path}:${line}:${column}`,
   );
 }
 

@@ -20,7 +20,11 @@ import type { SystemCalls } from './system_calls.ts';
 export type NodeWorkloadOptions = Pick<NodeOptions, 'env' | 'absent' | 'replace'>;
 
 const optionsSchema = z
-  .strictObject({ env: z.record(z.string(), z.string()), absent: z.array(z.string()), replace: z.record(z.string().min(1), z.string().min(1)) })
+  .strictObject({
+    env: z.record(z.string(), z.string()),
+    absent: z.array(z.string()),
+    replace: z.record(z.string().min(1), z.string().min(1)),
+  })
   .partial();
 
 /**
@@ -46,7 +50,11 @@ const optionsSchema = z
  */
 export function nodeWorkload(program: string, options: NodeWorkloadOptions = {}): WorkloadProgram {
   checkInput(z.object({ program: z.string().min(1) }), { program }, 'nodeWorkload()');
-  const { env = {}, absent = [], replace = {} } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
+  const {
+    env = {},
+    absent = [],
+    replace = {},
+  } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
   const file = findProgram('nodeWorkload', program, new Error().stack);
   return {
     runtime: 'node',

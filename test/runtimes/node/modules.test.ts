@@ -134,7 +134,10 @@ it('preloads the modules in NODE_OPTIONS', () => {
 });
 
 it('imports a file of the `files` option', () => {
-  const { lines } = runMain({ 'a.mjs': `import './made/b.mjs'` }, { files: { 'made/b.mjs': 'console.log(1)' } });
+  const { lines } = runMain(
+    { 'a.mjs': `import './made/b.mjs'` },
+    { files: { 'made/b.mjs': 'console.log(1)' } },
+  );
   expect(lines).toEqual(['1']);
 });
 

@@ -401,11 +401,7 @@ describe('errors are reported', () => {
   });
 
   it.each<[Record<string, string>, Fields, RegExp]>([
-    [
-      { 'a.ts': `import 'absent';` },
-      {},
-      /a\.ts:1: imports "absent", which is not installed/,
-    ],
+    [{ 'a.ts': `import 'absent';` }, {}, /a\.ts:1: imports "absent", which is not installed/],
     [{}, (program) => ({ machines: { a: program('b.js') } }), /file not found: .*b\.js/],
     [
       { 'a.js': '' },

@@ -62,7 +62,11 @@ function checkRequest(name: string, request: unknown): void {
   if (typeof request !== 'string')
     throw codedError(TypeError, 'ERR_INVALID_ARG_TYPE', `The "${name}" argument must be of type string.`);
   if (request === '')
-    throw codedError(TypeError, 'ERR_INVALID_ARG_VALUE', `The argument '${name}' must be a non-empty string.`);
+    throw codedError(
+      TypeError,
+      'ERR_INVALID_ARG_VALUE',
+      `The argument '${name}' must be a non-empty string.`,
+    );
 }
 
 function notFound(request: string, parent: Parent): Error {
@@ -77,7 +81,14 @@ export function createModuleClass(loader: Loader): ModuleClass {
   const { process } = loader;
   // Libraries call the constructor on objects of their own, so it cannot be a class.
   const Module = function Module(this: CommonJsModule, id = '', parent?: Parent) {
-    Object.assign(this, { id, path: posix.dirname(id), exports: {}, filename: null, loaded: false, children: [] });
+    Object.assign(this, {
+      id,
+      path: posix.dirname(id),
+      exports: {},
+      filename: null,
+      loaded: false,
+      children: [],
+    });
     Object.defineProperty(this, 'parent', { value: parent, writable: true, configurable: true });
     parent?.children?.push(this);
   } as unknown as ModuleClass;

@@ -101,7 +101,8 @@ function compileJavaScript(source: Source): CompiledModule {
     return { ...traits, run: toFunction(source, text, commonJsParameters) };
   } catch (error) {
     // Like Node, detect the syntax of a file whose package has no `type`.
-    if (isCjs || packageType === 'commonjs' || !/import|export|await|declared/.test(String(error))) throw error;
+    if (isCjs || packageType === 'commonjs' || !/import|export|await|declared/.test(String(error)))
+      throw error;
     return asModule();
   }
 }
@@ -141,7 +142,8 @@ function translate(source: Source, options: TsConfigJson.CompilerOptions): Trans
     packageType !== 'module' &&
     (isPlain || /^(?:commonjs|node)/i.test(options.module ?? ''));
   const isCommonJs = filename.endsWith('.cts') || record.assignsModuleExports || prefersCommonJs;
-  if (!isCommonJs || record.hasTopLevelAwait || record.usesImportMeta) return { ...asModule, code: '', record };
+  if (!isCommonJs || record.hasTopLevelAwait || record.usesImportMeta)
+    return { ...asModule, code: '', record };
   return runSwc(source, options, { type: 'commonjs', ignoreDynamic: true });
 }
 
@@ -153,9 +155,12 @@ function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOption
   const transform = {
     ...(isLegacy ? { legacyDecorator: true, decoratorMetadata } : { decoratorVersion: '2023-11' }),
     useDefineForClassFields:
-      options.useDefineForClassFields ?? !(hasOldTarget || (decoratorMetadata && options.target === undefined)),
+      options.useDefineForClassFields ??
+      !(hasOldTarget || (decoratorMetadata && options.target === undefined)),
     react:
-      options.jsx === 'react' ? { runtime: 'classic', pragma, pragmaFrag } : { runtime: 'automatic', importSource },
+      options.jsx === 'react'
+        ? { runtime: 'classic', pragma, pragmaFrag }
+        : { runtime: 'automatic', importSource },
   };
   try {
     const { code, map = '' } = (requireReal('@swc/wasm') as typeof Swc).transformSync(text, {

@@ -42,7 +42,8 @@ class Binding {
 
 function defineExports(namespace: Namespace, names: Iterable<string>, get: (name: string) => () => unknown) {
   for (const name of [...names].toSorted((a, b) => (a < b ? -1 : 1)))
-    if (!Object.hasOwn(namespace, name)) Object.defineProperty(namespace, name, { enumerable: true, get: get(name) });
+    if (!Object.hasOwn(namespace, name))
+      Object.defineProperty(namespace, name, { enumerable: true, get: get(name) });
   return namespace;
 }
 
@@ -150,7 +151,9 @@ export class EsModule {
     if (this.state === 'finished') return;
     if (this.link().some((module) => module.record.hasTopLevelAwait))
       throw Object.assign(
-        new Error(`require() cannot be used on an ESM graph with top-level await. Use import() instead.\n  Requiring ${this.host.filename}`),
+        new Error(
+          `require() cannot be used on an ESM graph with top-level await. Use import() instead.\n  Requiring ${this.host.filename}`,
+        ),
         { code: 'ERR_REQUIRE_ASYNC_MODULE' },
       );
     void this.evaluate();
@@ -161,13 +164,15 @@ export class EsModule {
     const graph = new Set<EsModule>([this]);
     for (const module of graph) {
       if (module.state === 'new') module.instantiate();
-      for (const each of module.dependencies) if (each instanceof EsModule && each.state !== 'finished') graph.add(each);
+      for (const each of module.dependencies)
+        if (each instanceof EsModule && each.state !== 'finished') graph.add(each);
     }
     const fresh = [...graph].filter(({ state }) => state === 'new');
     const links = fresh.map((module) => module.resolveImports());
     for (const [index, module] of fresh.entries()) {
       module.state = 'linked';
-      for (const [at, binding] of (links[index] ?? []).entries()) binding?.subscribe(module.setters[at] as Setter);
+      for (const [at, binding] of (links[index] ?? []).entries())
+        binding?.subscribe(module.setters[at] as Setter);
     }
     return [...graph];
   }
@@ -197,10 +202,14 @@ export class EsModule {
     const { imports, exports } = this.record;
     const { isTypeScript, importsTypes } = this.host.compiled;
     // TypeScript re-exports types like values.
-    if (!isTypeScript) for (const [, source] of exports) if (typeof source !== 'number') this.required(source);
+    if (!isTypeScript)
+      for (const [, source] of exports) if (typeof source !== 'number') this.required(source);
     const mayBeType = (entry: ImportEntry): boolean =>
-      importsTypes || (isTypeScript && exports.some(([, source]) => JSON.stringify(source) === JSON.stringify(entry)));
-    return imports.map((entry) => this.follow(entry, new Set()) ?? (mayBeType(entry) ? null : this.required(entry)));
+      importsTypes ||
+      (isTypeScript && exports.some(([, source]) => JSON.stringify(source) === JSON.stringify(entry)));
+    return imports.map(
+      (entry) => this.follow(entry, new Set()) ?? (mayBeType(entry) ? null : this.required(entry)),
+    );
   }
 
   private required(entry: ImportEntry): Binding {
@@ -214,7 +223,9 @@ export class EsModule {
   private follow({ request, name }: ImportEntry, seen: Set<string>): Binding | null {
     const module = this.dependencies[request] as EsModule | ForeignModule;
     if (name === null) return module.ownNamespace;
-    return module instanceof EsModule ? (module.bindingOf(name, seen) ?? module.lateBindingOf(name)) : module.bindingOf(name);
+    return module instanceof EsModule
+      ? (module.bindingOf(name, seen) ?? module.lateBindingOf(name))
+      : module.bindingOf(name);
   }
 
   /** ResolveExport of ECMA-262. Of two `export *` with the same name, the first wins. */
@@ -234,7 +245,8 @@ export class EsModule {
   private lateBindingOf(name: string): Binding | null {
     const foreign = this.starSources().filter((module) => module instanceof ForeignModule);
     if (foreign.length === 0 || name === 'default') return null;
-    const get = (): unknown => foreign.map((module) => module.read(name)).find((value) => value !== undefined);
+    const get = (): unknown =>
+      foreign.map((module) => module.read(name)).find((value) => value !== undefined);
     if (!this.lateBindings.has(name)) this.lateBindings.set(name, new Binding(get));
     return this.lateBindings.get(name) as Binding;
   }
@@ -245,14 +257,17 @@ export class EsModule {
     const found = new Set<EsModule | ForeignModule>();
     const visit = (module: EsModule): void => {
       for (const each of module.record.stars.map((request) => module.dependencies[request]))
-        if (each !== undefined && !found.has(each) && found.add(each) && each instanceof EsModule) visit(each);
+        if (each !== undefined && !found.has(each) && found.add(each) && each instanceof EsModule)
+          visit(each);
     };
     visit(this);
     return (this.stars = [...found]);
   }
 
   private fillNamespace(namespace: Namespace): Namespace {
-    const inherited = this.starSources().flatMap((each) => (each instanceof EsModule ? [...each.exports.keys()] : each.names));
+    const inherited = this.starSources().flatMap((each) =>
+      each instanceof EsModule ? [...each.exports.keys()] : each.names,
+    );
     const bindings = new Map<string, Binding>();
     for (const name of [...this.exports.keys(), ...inherited.filter((each) => each !== 'default')]) {
       const binding = this.bindingOf(name, new Set()) ?? this.lateBindingOf(name);
@@ -273,7 +288,9 @@ export class EsModule {
     };
     try {
       const waits = this.dependencies.flatMap((module) => module.evaluate() ?? []);
-      return (this.pending = (waits.length === 0 ? this.run() : Promise.all(waits).then(() => this.run()))?.catch(fail));
+      return (this.pending = (
+        waits.length === 0 ? this.run() : Promise.all(waits).then(() => this.run())
+      )?.catch(fail));
     } catch (error) {
       return fail(error);
     }

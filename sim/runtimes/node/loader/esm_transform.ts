@@ -127,7 +127,8 @@ export class EsmTransform {
   }
 
   private readDefault({ declaration, start, end }: ExportDefaultDeclaration): void {
-    const isDeclaration = declaration.type === 'FunctionDeclaration' || declaration.type === 'ClassDeclaration';
+    const isDeclaration =
+      declaration.type === 'FunctionDeclaration' || declaration.type === 'ClassDeclaration';
     const name = isDeclaration ? declaration.id?.name : undefined;
     this.exports.push(['default', name ?? '$detcd$default']);
     if (name !== undefined) this.blank(start, declaration.start);
@@ -139,7 +140,11 @@ export class EsmTransform {
     } else {
       // The object literal names an anonymous function or class `default`.
       this.blank(start, declaration.start, ';const $detcd$default={default:');
-      this.edits.push([declaration.end ?? 0, end ?? 0, `}.default;$detcd.sync(${this.sourceOf('$detcd$default') as number});`]);
+      this.edits.push([
+        declaration.end ?? 0,
+        end ?? 0,
+        `}.default;$detcd.sync(${this.sourceOf('$detcd$default') as number});`,
+      ]);
       this.hasDefaultExpression = true;
     }
   }
@@ -153,7 +158,8 @@ export class EsmTransform {
   private visit(node: Node, visible: ReadonlyMap<string, number>, isInFunction: boolean): void {
     const isFunction = 'params' in node;
     const shadowed = visible.size === 0 ? [] : this.scopeOf(node).filter((name) => visible.has(name));
-    const inner = shadowed.length === 0 ? visible : new Map([...visible].filter(([name]) => !shadowed.includes(name)));
+    const inner =
+      shadowed.length === 0 ? visible : new Map([...visible].filter(([name]) => !shadowed.includes(name)));
     const isAwait =
       node.type === 'AwaitExpression' ||
       (node.type === 'ForOfStatement' && node.await) ||
@@ -199,15 +205,22 @@ export class EsmTransform {
   private scopeOf(node: Node): string[] {
     if ('params' in node) return node.params.flatMap((each) => this.namesIn(each));
     if (node.type === 'CatchClause') return this.namesIn(node.param);
-    const isScope = ['BlockStatement', 'ForStatement', 'ForInStatement', 'ForOfStatement'].includes(node.type);
+    const isScope = ['BlockStatement', 'ForStatement', 'ForInStatement', 'ForOfStatement'].includes(
+      node.type,
+    );
     // A `var` may be the module's own variable, in a nested block.
     const isLexical = (each: Node): boolean => each.type !== 'VariableDeclaration' || each.kind !== 'var';
-    return isScope ? this.childrenOf(node).filter(isLexical).flatMap((each) => this.declaredBy(each)) : [];
+    return isScope
+      ? this.childrenOf(node)
+          .filter(isLexical)
+          .flatMap((each) => this.declaredBy(each))
+      : [];
   }
 
   private declaredBy(node: Node | null | undefined): string[] {
     if (node?.type === 'VariableDeclaration') return node.declarations.flatMap(({ id }) => this.namesIn(id));
-    if (node?.type === 'FunctionDeclaration' || node?.type === 'ClassDeclaration') return this.namesIn(node.id);
+    if (node?.type === 'FunctionDeclaration' || node?.type === 'ClassDeclaration')
+      return this.namesIn(node.id);
     return node && 'declaration' in node ? this.declaredBy(node.declaration as Node | null) : [];
   }
 

@@ -65,7 +65,8 @@ export class Loader {
   runAsRequired(module: CommonJsModule, text: string, filename: string): unknown {
     const source = this.resolver.sourceOf(this.absolute(filename), text);
     const compiled = this.compile(source);
-    if (compiled.record === undefined) return compiled.run.apply(module.exports, this.scopeOf(module, filename));
+    if (compiled.record === undefined)
+      return compiled.run.apply(module.exports, this.scopeOf(module, filename));
     const instance = this.esModules.get(source.filename) ?? this.createEsModule(source, compiled);
     instance.require();
     module.exports = requiredExports(instance.namespace);
@@ -125,18 +126,28 @@ export class Loader {
       return isBuiltin(found) ? `node:${found.replace(/^node:/, '')}` : pathToFileURL(found).href;
     };
     const dirname = posix.dirname(filename);
-    return Object.assign(Object.create(null), { dirname, filename, main: filename === this.main, resolve, url });
+    return Object.assign(Object.create(null), {
+      dirname,
+      filename,
+      main: filename === this.main,
+      resolve,
+      url,
+    });
   }
 
   private resolveImport(request: string, from: string): string {
     const found = this.resolver.resolve(request, from, 'import', importExtensions);
     if (found !== null) return found;
     if (request.startsWith('node:'))
-      throw Object.assign(new Error(`No such built-in module: ${request}`), { code: 'ERR_UNKNOWN_BUILTIN_MODULE' });
+      throw Object.assign(new Error(`No such built-in module: ${request}`), {
+        code: 'ERR_UNKNOWN_BUILTIN_MODULE',
+      });
     const what = /^[./]/.test(request)
       ? `module '${posix.resolve(posix.dirname(from), request)}'`
       : `package '${request}'`;
-    throw Object.assign(new Error(`Cannot find ${what} imported from ${from}`), { code: 'ERR_MODULE_NOT_FOUND' });
+    throw Object.assign(new Error(`Cannot find ${what} imported from ${from}`), {
+      code: 'ERR_MODULE_NOT_FOUND',
+    });
   }
 
   private moduleOf(specifier: string, from: string): EsModule | ForeignModule {
@@ -164,7 +175,8 @@ export class Loader {
 
   private foreignModule(name: string, usesDefaultExport: boolean, load: () => unknown): ForeignModule {
     const key = usesDefaultExport ? `${name}\ndefault` : name;
-    if (!this.foreignModules.has(key)) this.foreignModules.set(key, new ForeignModule(load, usesDefaultExport));
+    if (!this.foreignModules.has(key))
+      this.foreignModules.set(key, new ForeignModule(load, usesDefaultExport));
     return this.foreignModules.get(key) as ForeignModule;
   }
 
@@ -183,5 +195,7 @@ function requiredExports(namespace: Readonly<Record<string, unknown>>): unknown 
   if (!('default' in namespace) || '__esModule' in namespace) return namespace;
   // Compiled ESM recognizes a default export by this marker.
   const marker = { __esModule: { value: true, enumerable: true } };
-  return Object.preventExtensions(Object.create(null, { ...marker, ...Object.getOwnPropertyDescriptors(namespace) }));
+  return Object.preventExtensions(
+    Object.create(null, { ...marker, ...Object.getOwnPropertyDescriptors(namespace) }),
+  );
 }

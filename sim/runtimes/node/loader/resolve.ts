@@ -81,15 +81,22 @@ function parseManifest(text: string): Manifest {
 function probe(view: FileView, path: string, extensions: readonly string[]): string | null {
   const asFile = (base: string): string | undefined =>
     // TypeScript sources import each other by the name of their compiled output.
-    [base, ...extensions.map((each) => base + each), base.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'), base.replace(/\.js$/, '.tsx')].find(
-      (each) => view.kindOf(each) === 'file',
-    );
+    [
+      base,
+      ...extensions.map((each) => base + each),
+      base.replace(/\.([cm]?)js(x?)$/, '.$1ts$2'),
+      base.replace(/\.js$/, '.tsx'),
+    ].find((each) => view.kindOf(each) === 'file');
   const file = /[\\/]$/.test(path) ? undefined : asFile(path);
   if (file !== undefined || view.kindOf(path) !== 'directory') return file ?? null;
   const manifest = view.join(path, 'package.json');
   const { main } = view.kindOf(manifest) === 'file' ? parseManifest(view.read(manifest)) : {};
   const entry = typeof main === 'string' && main !== '' ? view.join(path, main) : null;
-  return (entry && (asFile(entry) ?? asFile(view.join(entry, 'index')))) ?? asFile(view.join(path, 'index')) ?? null;
+  return (
+    (entry && (asFile(entry) ?? asFile(view.join(entry, 'index')))) ??
+    asFile(view.join(path, 'index')) ??
+    null
+  );
 }
 
 /** Returns the `node_modules` directories that Node searches from a directory, nearest first. */
@@ -151,7 +158,12 @@ export class Resolver implements FileView {
   /** The file that was just resolved, to save the system call when it is read next. */
   private lastPeek: readonly [path: string, result: PeekResult] | null = null;
 
-  constructor(mounts: Mounts, peek: Resolver['peek'], program: string, replacements: Resolver['replacements']) {
+  constructor(
+    mounts: Mounts,
+    peek: Resolver['peek'],
+    program: string,
+    replacements: Resolver['replacements'],
+  ) {
     this.mounts = mounts;
     this.peek = peek;
     this.program = program;
@@ -175,7 +187,8 @@ export class Resolver implements FileView {
     const known = this.resolutions.get(key);
     if (known !== undefined) return known;
     const all = needsSwc(from) ? [...sourceExtensions, ...extensions] : [...extensions, ...sourceExtensions];
-    const found = this.replacementOf(request, from, kind, all) ?? this.find(request, from, kind, all, folders);
+    const found =
+      this.replacementOf(request, from, kind, all) ?? this.find(request, from, kind, all, folders);
     if (found !== null) this.resolutions.set(key, found);
     return found;
   }
@@ -196,7 +209,13 @@ export class Resolver implements FileView {
     return path === from ? null : path;
   }
 
-  private find(request: string, from: string, kind: RequestKind, extensions: readonly string[], folders: readonly string[]) {
+  private find(
+    request: string,
+    from: string,
+    kind: RequestKind,
+    extensions: readonly string[],
+    folders: readonly string[],
+  ) {
     const isPath = isRelative(request) || posix.isAbsolute(request);
     const real = this.findReal(request, from, kind, extensions);
     if (real !== null && isBuiltin(real)) return real;
@@ -243,7 +262,10 @@ export class Resolver implements FileView {
     if (found instanceof Uint8Array) return new TextDecoder().decode(found);
     const real = found === 'lower' ? this.mounts.realPathOf(path) : null;
     if (real !== null && realDisk.kindOf(real) === 'file') return realDisk.read(real);
-    throw Object.assign(new Error(`ENOENT: no such file or directory, open '${path}'`), { code: 'ENOENT', path });
+    throw Object.assign(new Error(`ENOENT: no such file or directory, open '${path}'`), {
+      code: 'ENOENT',
+      path,
+    });
   }
 
   /** Describes a module for `compileModule`. */

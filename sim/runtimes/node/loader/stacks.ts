@@ -9,7 +9,8 @@ import { type Callback, currentOrNone, type NodeProcess, stackPosition } from '.
 function mapFrame(process: NodeProcess, frame: string): string {
   return frame.replace(stackPosition, (position, path: string, line: string, column: string) => {
     const script = process.scripts.get(path);
-    if (script === undefined) return position.replace(/^.*[\\/]dist[\\/]program[\\/]/, '/detcd/dist/program/');
+    if (script === undefined)
+      return position.replace(/^.*[\\/]dist[\\/]program[\\/]/, '/detcd/dist/program/');
     const entry = script.sourceMap?.().findEntry(Number(line) - 1, Number(column) - 1);
     return entry !== undefined && 'originalLine' in entry
       ? `${path}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
@@ -26,6 +27,8 @@ export function installStackTraces(): void {
     if (typeof stack !== 'string' || process === null) return stack;
     // The message may contain another stack, which has been mapped already.
     const lines = stack.split('\n');
-    return lines.map((line, at) => (at < lines.length - frames.length ? line : mapFrame(process, line))).join('\n');
+    return lines
+      .map((line, at) => (at < lines.length - frames.length ? line : mapFrame(process, line)))
+      .join('\n');
   });
 }
