@@ -8,6 +8,7 @@
  *
  * Without `--verbose`, the report of a passing built-in scenario fits 24 lines.
  */
+import { describeWarning } from '../../sim/api/warnings.ts';
 import { pathToFileURL } from 'node:url';
 import { grouped, plural, seconds, type Style, formatViolation, wrapped } from '../../sim/api/format.ts';
 import type { WrittenFiles } from '../../sim/api/run_files.ts';
@@ -51,6 +52,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
       ...rows,
       ...goalRows(info, verbose),
       ...checkRows(info.verdict.checks, verbose, style),
+      ...(info.warnings ?? []).map((warning) => wrappedRow('warning', describeWarning(warning))),
     ],
     ...violationSections(info, style),
     [verdict, ...footer],

@@ -2,6 +2,7 @@
  * Reads and writes a run's files: the trace (binary or JSON lines, optionally gzipped) and the self-contained
  * HTML report. Also formats trace events for the terminal.
  */
+import { warningLines } from './warnings.ts';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -136,7 +137,7 @@ function readLines(bytes: Buffer): RunFile {
   return reader.finish();
 }
 
-/** Describes the first event at which two runs diverge, and lists unseeded calls that may be the cause. */
+/** Describes the first event at which two runs diverge, and lists the warnings, which may name the cause. */
 export function differenceLines(recorded: RunFile, replayed: RunFile): string[] {
   const eventAt = (file: RunFile, row: number): string =>
     row < file.trace.length ? describeEvent(file, row) : 'ends here';
@@ -148,7 +149,7 @@ export function differenceLines(recorded: RunFile, replayed: RunFile): string[] 
     `first difference at event ${at}:`,
     `  recorded  ${eventAt(recorded, at)}`,
     `  replayed  ${eventAt(replayed, at)}`,
-    ...(replayed.info.unseededWarnings ?? []),
+    ...warningLines(replayed.info),
   ];
 }
 

@@ -24,6 +24,7 @@ import { findDivergence } from './confirm.ts';
 import { describeFailures, summarizeSearch } from './crash_point_report.ts';
 import { plural } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
+import { warningLines } from './warnings.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { scenarioSchema } from './pure/scenario.ts';
 import {
@@ -238,6 +239,7 @@ export async function runSimTest(
     );
   }
   const results: SwarmResult[] = [];
+  const warnings = new Set<string>();
   const runSeed = seedRunner();
   const searches: CrashPointSearch[] = [];
   for (const seed of seeds) {
@@ -249,6 +251,7 @@ export async function runSimTest(
         ? withStoredFaults(seeded, corpusFile, fullName, corpus)
         : runToReport(search, seeded, options);
     const { file, problem } = runSeed(request);
+    for (const line of warningLines(file?.info ?? {})) warnings.add(line);
     if (problem !== null || !file.info.verdict.passed) {
       if (problem === null && isSought(file.info.verdict, options))
         return `Seed ${seed} found the known bug.`;
@@ -265,6 +268,7 @@ export async function runSimTest(
         lines.push(
           `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
         );
+      if (problem === null) lines.push(...warningLines(file.info));
       lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
       const named = scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
       if (file !== null && named !== null && request.faultSchedule === undefined)
@@ -303,7 +307,7 @@ export async function runSimTest(
     throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
   }
   const summary = `${plural(seeds.length, 'seed')}, ${searches.length > 0 ? summarizeSearch(...searches) : summarizePass(results)}`;
-  printOut(`PASSED  ${name}: ${summary}\n`);
+  printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
   return summary;
 }
 

@@ -539,7 +539,6 @@ export class Run {
       linearizations,
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
-      ...(world.unseededWarnings.size > 0 && { unseededWarnings: [...world.unseededWarnings] }),
       ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
       digest: world.trace.digestText,
     };

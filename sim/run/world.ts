@@ -162,8 +162,6 @@ export class World implements Topology {
    * @internal
    */
   readonly messageTypes: string[] = [];
-  /** See `RunInfo.unseededWarnings`. */
-  readonly unseededWarnings = new Set<string>();
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
   /**

@@ -50,11 +50,6 @@ export interface RunInfo {
    * The names of non-raft message types, numbered from `customMessageTypes.first`. Absent if there are none.
    */
   readonly messageTypes?: readonly string[];
-  /**
-   * One warning for each call that the program made whose result the seed does not control. Such a call may
-   * make the run nondeterministic.
-   */
-  readonly unseededWarnings?: readonly string[];
   /** Differences from a real machine that the run met and survived. Absent if there are none. */
   readonly warnings?: readonly RunWarning[];
   /**

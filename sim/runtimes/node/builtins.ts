@@ -2,22 +2,25 @@
  * What `require` returns for Node's built-in modules. By default that is the worker thread's own instance,
  * which all processes share. `defineBuiltin` gives each process its own exports instead.
  */
-import asyncHooks from 'node:async_hooks';
-import { webcrypto } from 'node:crypto';
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
-import { inspect, parseArgs } from 'node:util';
+import { inspect } from 'node:util';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isolateSetting, reach } from './isolation.ts';
-import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from './process.ts';
+import { type Callback, type NodeProcess, notSimulatedStub } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
+const overriders = new Map<string, ((process: NodeProcess, real: object) => object)[]>();
 const builtinsOf = () => new Map<string, object>();
 
 /** Makes `require(name)` return what `make` creates, once for each process. `name` has no `node:` prefix. */
 export function defineBuiltin(name: string, make: (process: NodeProcess) => object): void {
   factories.set(name, make);
+}
+
+/** Gives each process a copy of a module's exports, in which what `make` returns replaces some of them. */
+export function overrideBuiltin(name: string, make: (process: NodeProcess, real: object) => object): void {
+  overriders.set(name, [...(overriders.get(name) ?? []), make]);
 }
 
 /** Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread. */
@@ -88,7 +91,8 @@ export function reachBuiltin(process: NodeProcess, name: string): object {
 
 function sharedBuiltin(process: NodeProcess, name: string): object {
   const real = reachBuiltin(process, name);
-  const overrides = overridesFor(name, real, process);
+  const overrides = overridesFor(name, real);
+  for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
   if (Object.keys(overrides).length === 0) return real;
   const members = {
     ...Object.getOwnPropertyDescriptors(real),
@@ -100,7 +104,7 @@ function sharedBuiltin(process: NodeProcess, name: string): object {
 const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
 
 /** Returns the exports that replace the real ones in a program's copy of a built-in module. */
-function overridesFor(name: string, real: object, process: NodeProcess): object {
+function overridesFor(name: string, real: object): object {
   const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
     Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
   switch (name) {
@@ -118,50 +122,7 @@ function overridesFor(name: string, real: object, process: NodeProcess): object 
       };
     case 'dgram':
       return refused(msg('node/advice-tcp', 'use TCP'));
-    case 'sqlite':
-      return refused(msg('node/advice-real-disk', 'it would write to the real disk'), ['DatabaseSync']);
-    case 'tty':
-      return { isatty: () => false };
-    case 'crypto':
-      return { getRandomValues: webcrypto.getRandomValues.bind(webcrypto) };
-    case 'util':
-      return {
-        parseArgs: (config: object) => parseArgs({ args: process.api.argv?.slice(2), ...config }),
-      };
-    case 'async_hooks':
-      return { AsyncLocalStorage: ProcessLocalStorage };
-    case 'diagnostics_channel':
-      return { subscribe: subscribePerProcess, unsubscribe: unsubscribePerProcess };
     default:
       return {};
-  }
-}
-
-/** Subscribes to a diagnostics channel for this process only, until the process ends. */
-function subscribePerProcess(name: string, listener: Callback): void {
-  const process = current();
-  const own: Callback = (...args) => currentOrNone() === process && listener(...args);
-  subscribe(name, own);
-  process.own(subscriptions).push({ name, listener, own });
-  process.cleanups.add(() => unsubscribe(name, own));
-}
-
-const subscriptions = (): { name: string; listener: Callback; own: Callback }[] => [];
-
-function unsubscribePerProcess(name: string, listener: Callback): boolean {
-  return current()
-    .own(subscriptions)
-    .some((each) => each.name === name && each.listener === listener && unsubscribe(name, each.own));
-}
-
-/**
- * An `AsyncLocalStorage` that disables itself when its simulated process ends. Otherwise Node would keep
- * propagating its context to every Promise of later runs.
- */
-class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
-  constructor(...args: []) {
-    super(...args);
-    current().keepsContext = true;
-    current().cleanups.add(() => this.disable());
   }
 }

@@ -9,9 +9,9 @@ import { UsageError } from '../../base/usage_error.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from './builtins.ts';
 import { Mounts, packageOf } from './files.ts';
 import { defineGlobal, privateGlobals } from './globals.ts';
+import { closeProcessRoutes } from './host_access.ts';
 import { internalBinding } from './internals.ts';
 import { installIsolation, reachLanguageCore } from './isolation.ts';
-import { addOnError } from './loader/add_ons.ts';
 import { compileModule } from './loader/compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader/loader.ts';
 import { type PeekResult, Resolver } from './loader/resolve.ts';
@@ -77,11 +77,7 @@ export function startProgram(process: NodeProcess, start: ProgramOptions): Reado
   // `process` and its standard streams lead to these.
   reachBuiltin(process, 'stream');
   populateProcessApi(process, { ...start, program: entry });
-  Object.assign(process.api, {
-    dlopen(_: unknown, filename: string) {
-      throw addOnError(filename);
-    },
-  });
+  closeProcessRoutes(process);
   const started = runEntry(loader, entry, start);
   if (started.done === undefined) return started;
   process.isLoading = true;

@@ -1,30 +1,36 @@
 /**
- * Removes the sources of nondeterminism other than time, sockets and files:
+ * Removes the sources of nondeterminism other than timers, sockets and files:
  *
  * - Random numbers come from the process's random stream.
  * - Thread pool work runs for real while virtual time is paused. The seed decides when the program gets the
  *   result.
  * - GC is unobservable: weak references never clear, and finalizers never run.
  * - `os` and `v8` report fixed values.
- * - OpenSSL's key generation and padding cannot be seeded. Such a call logs a warning, which detcd reports if
- *   two runs then diverge.
+ *
+ * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in determinism/.
  */
 import crypto from 'node:crypto';
 import os from 'node:os';
-import { promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import v8 from 'node:v8';
+import vm from 'node:vm';
 import zlib from 'node:zlib';
 import {
   type Callback,
   current,
   currentOrNone,
   awaitRealWork,
-  formatCallSite,
   replace,
   markActivity,
   notSimulatedStub,
 } from './process.ts';
 import { msg } from '../../base/message.ts';
+import { overrideBuiltin } from './builtins.ts';
+import { installBuffers } from './determinism/buffers.ts';
+import { installSeededCrypto } from './determinism/crypto.ts';
+import { currentLocale, installDates } from './determinism/dates.ts';
+import { installPerformance } from './determinism/performance.ts';
+import { requireInternal } from './internals.ts';
 import { addressOf } from '../../world/dns.ts';
 
 function fraction(): number {
@@ -90,40 +96,38 @@ function installRandom(): void {
   );
   for (const holder of [crypto, crypto.webcrypto]) replace(holder, 'randomUUID', () => uuid);
   replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
-  const keyed = ['generateKey', 'generateKeyPair', 'generatePrime'].flatMap((name) => [name, `${name}Sync`]);
-  const others = ['createECDH', 'createDiffieHellman', 'createSign', 'sign', 'publicEncrypt'];
-  for (const name of [...keyed, ...others]) warnOf(crypto, 'crypto', name);
-  for (const name of ['generateKey', 'sign']) warnOf(crypto.subtle, 'crypto.subtle', name);
-  const pair = (...args: unknown[]) =>
-    new Promise((resolve) => resolve(Reflect.apply(crypto.generateKeyPairSync, crypto, args)));
-  Object.assign(crypto.generateKeyPair, { [promisify.custom]: pair });
+  for (const name of ['prng', 'rng']) if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
+  overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues }));
+  // `URL.createObjectURL` calls this one.
+  replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
 }
 
-const warned = () => new Set<string>();
-
-function warnOf(holder: object, holderName: string, name: string): void {
-  replace(holder, name, (real) => (...args: unknown[]) => {
-    const process = current();
-    if (!process.own(warned).has(name))
-      process.system.send.unseededCall(`${holderName}.${name}${formatCallSite()}`);
-    process.own(warned).add(name);
-    return real.apply(holder, args);
-  });
+/** Gives a `vm` context the simulated clock and randomness before its first script runs. */
+function installContexts(): void {
+  const [prepared, findGlobal] = [new WeakSet(), new vm.Script('this')];
+  replace(
+    vm.Script.prototype,
+    'runInContext',
+    (run) =>
+      function (this: vm.Script, sandbox: object, options: unknown) {
+        if (!prepared.has(sandbox)) {
+          const global = run.call(findGlobal, sandbox) as typeof globalThis;
+          prepared.add(sandbox);
+          const isGiven = (name: string): boolean => sandbox !== global && name in sandbox;
+          if (!isGiven('Math')) global.Math.random = fraction;
+          if (!['Date', 'Intl', 'String', 'Number', 'BigInt'].some(isGiven)) {
+            installDates(global);
+            // Node copies an assignment to a global into the sandbox.
+            if (sandbox !== global) Reflect.deleteProperty(sandbox, 'Date');
+          }
+        }
+        return run.call(this, sandbox, options);
+      },
+  );
 }
 
 function installThreadPool(): void {
-  for (const name of [
-    'pbkdf2',
-    'scrypt',
-    'hkdf',
-    'argon2',
-    'sign',
-    'verify',
-    'checkPrime',
-    'generateKey',
-    'generateKeyPair',
-    'generatePrime',
-  ]) {
+  for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime']) {
     if (!(name in crypto)) continue;
     replace(crypto, name, (real) => (...args: unknown[]) => {
       if (typeof args.at(-1) !== 'function') return real(...args);
@@ -233,9 +237,11 @@ function installMachine(): void {
     },
   ];
   const heap = Object.fromEntries(Object.keys(v8.getHeapStatistics()).map((name) => [name, 2 ** 25]));
+  const code = Object.fromEntries(Object.keys(v8.getHeapCodeStatistics()).map((name) => [name, 2 ** 20]));
   Object.assign(v8, {
     getHeapStatistics: () => ({ ...heap, heap_size_limit: 2 ** 31 }),
     getHeapSpaceStatistics: () => [],
+    getHeapCodeStatistics: () => code,
   });
   Object.assign(os, {
     hostname: () => currentOrNone()?.name ?? '',
@@ -256,7 +262,13 @@ function installMachine(): void {
     type: () => 'Linux',
     release: () => '6.1.0',
     arch: () => 'x64',
+    machine: () => 'x86_64',
+    version: () => '#1 SMP',
   });
+  const navigator = { hardwareConcurrency: () => 1, platform: () => 'linux', language: currentLocale, languages: () => [currentLocale()] };
+  if ('navigator' in globalThis)
+    for (const [name, get] of Object.entries(navigator))
+      Object.defineProperty(Object.getPrototypeOf(Reflect.get(globalThis, 'navigator')), name, { get });
 }
 
 /**
@@ -287,8 +299,15 @@ export function installDeterministicApis(): void {
   Object.assign(Atomics, {
     waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
   });
+  installSeededCrypto();
   installThreadPool();
   installRandom();
+  installContexts();
+  installBuffers();
+  installPerformance();
+  overrideBuiltin('util', ({ api }) => ({
+    parseArgs: (config: object) => parseArgs({ args: api.argv?.slice(2), ...config }),
+  }));
   installMachine();
   Object.assign(globalThis, { WeakRef: StrongRef, FinalizationRegistry: NoFinalization });
   replace(

@@ -170,7 +170,7 @@ export class NodeProcess {
   }
 
   private located(call: NamedCall): NamedCall {
-    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
+    return this.spec.capture === 'sources' ? withCallSite(call, realStackOf) : call;
   }
 
   takeBatch(): NamedCall[] {

@@ -65,14 +65,6 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...operationCalls(host),
     ...recorderCalls(host),
     mount: (path: string, folder: string): void => mounts.add(path, folder),
-    /**
-     * Warns of a call whose result the seed does not control. `call` names the function and its call site.
-     */
-    unseededCall(call: string): void {
-      const warning = `${call} may use OpenSSL's random number generator, which the seed does not control`;
-      log(warning, { level: 'warning' });
-      host.world.unseededWarnings.add(warning);
-    },
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
     notSimulated: (message: StructuredMessage, where: Located = {}): void =>

@@ -9,6 +9,8 @@ import { installDeterministicApis } from './nondeterminism.ts';
 import { Channel } from './channel.ts';
 import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
+import { installHostAccess } from './host_access.ts';
+import { installInstrumentation } from './instrumentation.ts';
 import { installFs } from './fs/module.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
@@ -135,6 +137,8 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installSockets();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);
+  installInstrumentation();
+  installHostAccess();
   installModules();
   return channel.serve();
 }

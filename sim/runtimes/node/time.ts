@@ -7,19 +7,17 @@
  * which polls with `setImmediate` sees the clock advance.
  */
 import { addAbortListener } from 'node:events';
-import perfHooks from 'node:perf_hooks';
 import timers from 'node:timers';
 import { promisify } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
 import { defineBuiltin } from './builtins.ts';
+import { installDates } from './determinism/dates.ts';
 import {
   type Callback,
   current,
-  currentOrNone,
   captureStack,
   type ActiveHandle,
   type NodeProcess,
-  replace,
   soon,
 } from './process.ts';
 import type { CallbackId } from './protocol.ts';
@@ -233,9 +231,6 @@ export const timerPromises = {
   },
 };
 
-const wallMs = (): number => currentOrNone()?.wallMs ?? 0;
-const uptimeMs = (): number => currentOrNone()?.uptimeMs ?? 0;
-
 export function installTime(): void {
   defineBuiltin('timers', () => ({ ...timerFunctions, promises: timerPromises }));
   defineBuiltin('timers/promises', () => ({ ...timerPromises }));
@@ -255,70 +250,5 @@ export function installTime(): void {
     new Timeout(() => controller.abort(reason()), ms).unref();
     return controller.signal;
   };
-  installDate();
-  installPerformance();
-}
-
-function installDate(): void {
-  const RealDate = Date;
-  RealDate.now = wallMs;
-  globalThis.Date = RealDate.prototype.constructor = new Proxy(RealDate, {
-    apply: () => new RealDate(wallMs()).toString(),
-    construct: (target, args, made) =>
-      Reflect.construct(target, args.length === 0 ? [wallMs()] : args, made === Date ? target : made),
-  });
-  const formats = Intl.DateTimeFormat.prototype;
-  const format = Object.getOwnPropertyDescriptor(formats, 'format') as {
-    get: () => (date: number) => string;
-  };
-  Object.defineProperty(formats, 'format', {
-    get() {
-      return (date = wallMs()) => format.get.call(this)(date);
-    },
-  });
-  replace(
-    formats,
-    'formatToParts',
-    (original) =>
-      function (this: object, date: unknown = wallMs()) {
-        return original.call(this, date);
-      },
-  );
-}
-
-/**
- * Replaces `performance`. The event loop always appears idle, and observers receive no entries, such as GC.
- */
-function installPerformance(): void {
-  const { performance } = perfHooks;
-  replace(performance, 'now', () => uptimeMs);
-  Object.defineProperty(performance, 'timeOrigin', { get: () => wallMs() - Math.floor(uptimeMs()) });
-  replace(performance, 'mark', (mark) => (name: string, options?: object) => {
-    current().cleanups.add(clearMarks);
-    return mark.call(performance, name, { startTime: uptimeMs(), ...options });
-  });
-  replace(
-    performance,
-    'measure',
-    (measure) =>
-      (name: string, start: unknown, end: unknown = uptimeMs()) =>
-        measure.call(performance, name, typeof start === 'object' ? start : { start: start ?? 0, end }),
-  );
-  replace(performance, 'markResourceTiming', () => () => undefined);
-  replace(performance, 'eventLoopUtilization', () => () => ({ idle: uptimeMs(), active: 0, utilization: 0 }));
-  replace(perfHooks.PerformanceObserver.prototype, 'observe', () => () => undefined);
-  replace(perfHooks, 'monitorEventLoopDelay', () => () => {
-    const histogram = perfHooks.createHistogram();
-    histogram.record(1);
-    return Object.assign(histogram, { enable: () => true, disable: () => true, reset: () => undefined });
-  });
-}
-
-/**
- * Clears all performance marks and measures. Node keeps them per thread, so they would otherwise leak between
- * runs.
- */
-export function clearMarks(): void {
-  performance.clearMarks();
-  performance.clearMeasures();
+  installDates(globalThis);
 }

@@ -1,0 +1,57 @@
+/** What a program can observe depends on the seed, and not on the host or on earlier runs. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { expect, it } from 'vitest';
+import { differenceLines } from '../../../sim/api/run_files.ts';
+import { simulated } from './project.ts';
+
+const testdata = (name: string): string => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
+
+it.for([{}, { TZ: 'America/New_York' }, { TZ: 'Asia/Kathmandu', LANG: 'en_IN.UTF-8' }])(
+  'dates and locales match real Node with %j',
+  (env) => {
+    const file = testdata('dates.cjs');
+    const options = { encoding: 'utf8', env: { TZ: 'UTC', LANG: 'en_US.UTF-8', ...env } } as const;
+    const { lines } = simulated({ 'a.cjs': readFileSync(file, 'utf8') }, (node) => ({
+      machines: { a: node('a.cjs', { env: env as Record<string, string> }) },
+    }));
+    expect(lines).toEqual(execFileSync(process.execPath, [file], options).trimEnd().split('\n'));
+  },
+);
+
+it('keys and signatures are valid, and follow the seed', () => {
+  const files = { 'a.mjs': readFileSync(testdata('crypto.mjs'), 'utf8') };
+  const [first, repeated, other] = ['1', '1', '2'].map((seed) => simulated(files, {}, { seed }));
+  expect([first?.violations, first?.info.warnings, first?.lines.length]).toEqual([[], undefined, 24]);
+  expect(repeated?.lines).toEqual(first?.lines);
+  expect(other?.lines.filter((line) => first?.lines.includes(line))).toEqual([]);
+});
+
+it('memory, ids, measurements and new contexts are the same in every run of a seed', () => {
+  const values = [
+    `require('crypto').hash('sha1', Buffer.allocUnsafe(60_000))`,
+    `Buffer.from('abc').byteOffset`,
+    `require('crypto').hash('sha1', new Uint8Array(Buffer.from('abc').buffer))`,
+    `require('async_hooks').executionAsyncId()`,
+    `URL.createObjectURL(new Blob([]))`,
+    `performance.nodeTiming.duration`,
+    `performance.measure('m', { start: 0 }).duration`,
+    `require('vm').runInNewContext('[Date.now(), +new Date(), Math.random()]')`,
+  ];
+  const files = { 'a.js': `setTimeout(() => { ${values.map((each) => `console.log(${each});`).join('')} }, 5)` };
+  const [first, repeated] = [simulated(files), simulated(files)];
+  expect([first.violations, first.lines]).toEqual([[], repeated.lines]);
+});
+
+it('a PerformanceObserver receives measures in virtual time', () => {
+  const program = `new PerformanceObserver((list) => console.log(Math.round(list.getEntries()[0].duration / 1000))).observe({ type: 'measure' });
+    performance.mark('start'); setTimeout(() => performance.measure('m', 'start'), 2000)`;
+  expect(simulated({ 'a.js': program }).lines).toEqual(['2']);
+});
+
+it('a call that cannot be seeded gets a warning, which a divergence lists', () => {
+  const run = simulated({ 'a.js': `require('crypto').generateKeyPairSync('ec', { namedCurve: 'brainpoolP256r1' })` });
+  expect(run.info.warnings).toMatchObject([{ messageId: 'node/unseeded', fields: { api: 'crypto.generateKeyPair' } }]);
+  expect(differenceLines(run, run).slice(3)).toEqual([expect.stringContaining('a.js:1')]);
+});
