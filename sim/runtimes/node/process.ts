@@ -128,6 +128,8 @@ export class NodeProcess {
   keepsContext = false;
   /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
+  /** See `process.setUncaughtExceptionCaptureCallback`. */
+  captureUncaught: Callback | null = null;
   isOver = false;
   private isExiting = false;
   private readonly delays: RandomStream;
@@ -245,7 +247,8 @@ export class NodeProcess {
     if (this.isOver) return;
     try {
       this.api.emit('uncaughtExceptionMonitor', error, origin);
-      if (!this.api.emit('uncaughtException', error, origin)) this.exit(1, asError(error));
+      if (this.captureUncaught !== null) this.captureUncaught(error);
+      else if (!this.api.emit('uncaughtException', error, origin)) this.exit(1, asError(error));
     } catch (handlerError) {
       this.exit(7, asError(handlerError));
     }

@@ -109,9 +109,11 @@ const cases: Record<string, Files> = {
       fs.writeFileSync(at('made/node_modules/q/index.js'), 'module.exports = 1');
       fs.writeFileSync(at('made/x.mjs'), 'import q from "q"; export default q + 1');
       fs.writeFileSync(at('b.json'), '3');
+      fs.rmSync(at('c.js'));
       console.log(require('./made/x.mjs').default, require('./b.json'));
       try { require('./c.js') } catch (error) { console.log(error.code) }`,
     'b.json': '0',
+    'c.js': '',
   },
   'paths in stack traces': {
     'a.cjs': `console.log(new Error().stack.includes(__filename), require('./b.mjs').at);
