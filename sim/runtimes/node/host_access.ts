@@ -26,19 +26,26 @@ function unavailable(prefix: string, names: readonly string[], advice: Structure
 
 function ignored(prefix: string, names: readonly string[]): object {
   const stubOf = (name: string) => (): void =>
-    current().system.send.warn(msg('node/ignored', '{api} has no effect', { api: `${prefix}.${name}` }), locationOf());
+    current().system.send.warn(
+      msg('node/ignored', '{api} has no effect', { api: `${prefix}.${name}` }),
+      locationOf(),
+    );
   return Object.fromEntries(names.map((name) => [name, stubOf(name)]));
 }
 
 /** Adds the members of `process` that lead to native code. */
 export function closeProcessRoutes({ api }: NodeProcess): void {
   const binding = (name: string): object => {
-    if (name === 'natives') return { ...(internalBinding('builtins') as { readonly natives: object }).natives };
+    if (name === 'natives')
+      return { ...(internalBinding('builtins') as { readonly natives: object }).natives };
     if (harmlessBindings.includes(name)) return { ...(internalBinding(name) as object) };
     throw unavailableError(`process.binding('${name}')`, realProcess);
   };
   // Libraries read the report's header to tell glibc from musl.
-  const getReport = () => ({ header: { platform: 'linux', arch: 'x64', glibcVersionRuntime: '2.36' }, sharedObjects: [] });
+  const getReport = () => ({
+    header: { platform: 'linux', arch: 'x64', glibcVersionRuntime: '2.36' },
+    sharedObjects: [],
+  });
   Object.assign(api, unavailable('process', ['_linkedBinding'], realProcess), {
     binding,
     report: { getReport, ...unavailable('process.report', ['writeReport'], realDisk) },
@@ -80,7 +87,10 @@ export function installHostAccess(): void {
   // A terminal stream opens a real file descriptor. Libraries only use the classes with `instanceof`.
   overrideBuiltin('tty', (_, real) => {
     const refuse = (name: string) =>
-      new Proxy(Reflect.get(real, name) as object, { construct: notSimulatedStub(`tty.${name}`, realProcess), apply: notSimulatedStub(`tty.${name}`, realProcess) });
+      new Proxy(Reflect.get(real, name) as object, {
+        construct: notSimulatedStub(`tty.${name}`, realProcess),
+        apply: notSimulatedStub(`tty.${name}`, realProcess),
+      });
     return { isatty: () => false, ReadStream: refuse('ReadStream'), WriteStream: refuse('WriteStream') };
   });
 }
@@ -88,6 +98,9 @@ export function installHostAccess(): void {
 /** Agents create a session when they load, and connect it only if a feature needs it. */
 function sessionClassOf(Real: new () => object): object {
   class Session extends Real {}
-  Object.assign(Session.prototype, unavailable('inspector.Session', ['connect', 'connectToMainThread'], realProcess));
+  Object.assign(
+    Session.prototype,
+    unavailable('inspector.Session', ['connect', 'connectToMainThread'], realProcess),
+  );
   return Session;
 }

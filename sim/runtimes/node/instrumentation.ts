@@ -84,7 +84,9 @@ function installAsyncHooks(): void {
       const stop = add(
         typeof hooks === 'function'
           ? onlyIn(process, hooks)
-          : Object.fromEntries(Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)])),
+          : Object.fromEntries(
+              Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)]),
+            ),
       ) as () => void;
       process.cleanups.add(stop);
       return stop;
@@ -111,7 +113,9 @@ function installChannels(): void {
           real.apply(this, args);
           const process = currentOrNone();
           const toggle = { enter: () => this[add]?.(...args), leave: () => this[remove]?.(args[0]) };
-          process?.own(subscriptionsOf).push({ channel: this, key: args[0], remove: addToggle(process, toggle) });
+          process
+            ?.own(subscriptionsOf)
+            .push({ channel: this, key: args[0], remove: addToggle(process, toggle) });
         },
     );
     replace(
@@ -130,8 +134,14 @@ function installChannels(): void {
 
 /** `domain` patches `EventEmitter` and `process` when it loads, so each process loads its own. */
 function createDomainModule(process: NodeProcess): object {
-  const hooks = { ...(requireInternal('internal/async_hooks') as object), useDomainTrampoline: () => undefined };
-  const own: Readonly<Record<string, object>> = { async_hooks: builtinOf(process, 'async_hooks'), 'internal/async_hooks': hooks };
+  const hooks = {
+    ...(requireInternal('internal/async_hooks') as object),
+    useDomainTrampoline: () => undefined,
+  };
+  const own: Readonly<Record<string, object>> = {
+    async_hooks: builtinOf(process, 'async_hooks'),
+    'internal/async_hooks': hooks,
+  };
   return instantiateBuiltin('domain', { process: process.api, modules: (id) => own[id] }) as object;
 }
 

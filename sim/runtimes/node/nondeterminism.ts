@@ -96,7 +96,8 @@ function installRandom(): void {
   );
   for (const holder of [crypto, crypto.webcrypto]) replace(holder, 'randomUUID', () => uuid);
   replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
-  for (const name of ['prng', 'rng']) if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
+  for (const name of ['prng', 'rng'])
+    if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
   overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues }));
   // `URL.createObjectURL` calls this one.
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
@@ -265,7 +266,12 @@ function installMachine(): void {
     machine: () => 'x86_64',
     version: () => '#1 SMP',
   });
-  const navigator = { hardwareConcurrency: () => 1, platform: () => 'linux', language: currentLocale, languages: () => [currentLocale()] };
+  const navigator = {
+    hardwareConcurrency: () => 1,
+    platform: () => 'linux',
+    language: currentLocale,
+    languages: () => [currentLocale()],
+  };
   if ('navigator' in globalThis)
     for (const [name, get] of Object.entries(navigator))
       Object.defineProperty(Object.getPrototypeOf(Reflect.get(globalThis, 'navigator')), name, { get });

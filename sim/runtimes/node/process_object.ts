@@ -70,7 +70,8 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
       umask: () => 0o022,
       ...Object.fromEntries(['getuid', 'geteuid', 'getgid', 'getegid'].map((name) => [name, () => 1000])),
       hasUncaughtExceptionCaptureCallback: () => process.captureUncaught !== null,
-      setUncaughtExceptionCaptureCallback: (callback: NodeProcess['captureUncaught']) => void (process.captureUncaught = callback),
+      setUncaughtExceptionCaptureCallback: (callback: NodeProcess['captureUncaught']) =>
+        void (process.captureUncaught = callback),
       setSourceMapsEnabled: () => undefined,
       getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
       loadEnvFile: (path = '.env') =>

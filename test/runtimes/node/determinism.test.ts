@@ -39,7 +39,9 @@ it('memory, ids, measurements and new contexts are the same in every run of a se
     `performance.measure('m', { start: 0 }).duration`,
     `require('vm').runInNewContext('[Date.now(), +new Date(), Math.random()]')`,
   ];
-  const files = { 'a.js': `setTimeout(() => { ${values.map((each) => `console.log(${each});`).join('')} }, 5)` };
+  const files = {
+    'a.js': `setTimeout(() => { ${values.map((each) => `console.log(${each});`).join('')} }, 5)`,
+  };
   const [first, repeated] = [simulated(files), simulated(files)];
   expect([first.violations, first.lines]).toEqual([[], repeated.lines]);
 });
@@ -51,7 +53,11 @@ it('a PerformanceObserver receives measures in virtual time', () => {
 });
 
 it('a call that cannot be seeded gets a warning, which a divergence lists', () => {
-  const run = simulated({ 'a.js': `require('crypto').generateKeyPairSync('ec', { namedCurve: 'brainpoolP256r1' })` });
-  expect(run.info.warnings).toMatchObject([{ messageId: 'node/unseeded', fields: { api: 'crypto.generateKeyPair' } }]);
+  const run = simulated({
+    'a.js': `require('crypto').generateKeyPairSync('ec', { namedCurve: 'brainpoolP256r1' })`,
+  });
+  expect(run.info.warnings).toMatchObject([
+    { messageId: 'node/unseeded', fields: { api: 'crypto.generateKeyPair' } },
+  ]);
   expect(differenceLines(run, run).slice(3)).toEqual([expect.stringContaining('a.js:1')]);
 });

@@ -14,7 +14,10 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
     `Object.defineProperty(Array.prototype, 'last', { get: () => me })`,
     '[].last === me',
   ],
-  'Date.now': ['const { now } = Date; Date.now = () => now() + 1e9', 'Math.round((Date.now() - new Date()) / 1e9) === 1'],
+  'Date.now': [
+    'const { now } = Date; Date.now = () => now() + 1e9',
+    'Math.round((Date.now() - new Date()) / 1e9) === 1',
+  ],
   deletion: ['delete String.prototype.blink', `!''.blink`],
   'prototype of a module': [
     `const { emit } = http.Server.prototype;
@@ -23,7 +26,10 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
   ],
   'export of a module': [`require('path').sep = me`, `require('path').sep === me`],
   'Web API': ['URL.prototype.owner = me', `new URL('a:b').owner === me`],
-  'stream default': ['stream.setDefaultHighWaterMark(true, me)', 'stream.getDefaultHighWaterMark(true) === me'],
+  'stream default': [
+    'stream.setDefaultHighWaterMark(true, me)',
+    'stream.getDefaultHighWaterMark(true) === me',
+  ],
   'listener limit': ['events.defaultMaxListeners = me', 'new events().getMaxListeners() === me'],
   'stack depth': ['Error.stackTraceLimit = me', 'Error.stackTraceLimit === me'],
   'inspect option': ['util.inspect.defaultOptions.depth = me', 'util.inspect.defaultOptions.depth === me'],
@@ -79,9 +85,14 @@ it('no way of loading `fs` reaches the real disk', () => {
     `await require('vm').runInThisContext('import("fs")')`,
     `require('vm').runInNewContext('this.constructor.constructor("return process")()', {}).mainModule.require('fs')`,
   ];
-  const writes = routes.map((route) => `try { (${route}).writeFileSync(file, '') } catch (error) { console.log(error.code) }`);
+  const writes = routes.map(
+    (route) => `try { (${route}).writeFileSync(file, '') } catch (error) { console.log(error.code) }`,
+  );
   const program = `const Module = require('module'), file = ${JSON.stringify(file)}; (async () => { ${writes.join('\n')} })()`;
-  expect([simulated({ 'a.js': program }).lines, existsSync(file)]).toEqual([routes.map(() => 'ENOENT'), false]);
+  expect([simulated({ 'a.js': program }).lines, existsSync(file)]).toEqual([
+    routes.map(() => 'ENOENT'),
+    false,
+  ]);
 });
 
 it('a route to the host throws an error that names it, and the run gets a warning', () => {

@@ -46,8 +46,16 @@ const memoryOf = (process: NodeProcess): Memory => new Memory(process);
 
 /** Replaces the functions of `Buffer` that use the pool or leave memory uninitialized. */
 export function installBuffers(): void {
-  replace(Buffer, 'allocUnsafe', (real) => (size: number) => currentOrNone()?.own(memoryOf).allocatePooled(size) ?? real(size));
-  replace(Buffer, 'allocUnsafeSlow', (real) => (size: number) => currentOrNone()?.own(memoryOf).allocate(size) ?? real(size));
+  replace(
+    Buffer,
+    'allocUnsafe',
+    (real) => (size: number) => currentOrNone()?.own(memoryOf).allocatePooled(size) ?? real(size),
+  );
+  replace(
+    Buffer,
+    'allocUnsafeSlow',
+    (real) => (size: number) => currentOrNone()?.own(memoryOf).allocate(size) ?? real(size),
+  );
   replace(Buffer, 'from', (real) => (value: unknown, encodingOrOffset: unknown, length: unknown) => {
     const [buffer, process] = [real(value, encodingOrOffset, length) as Buffer, currentOrNone()];
     const isView = typeof value !== 'string' && types.isAnyArrayBuffer(value);

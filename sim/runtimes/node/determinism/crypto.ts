@@ -9,7 +9,16 @@ import { msg } from '../../../base/message.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { type Callback, current, locationOf, replace } from '../process.ts';
-import { bytesFrom, encryptRsa, type KeyParameters, primeFrom, privateKeyFrom, signEcdsa, signPss, toBytes } from './keys.ts';
+import {
+  bytesFrom,
+  encryptRsa,
+  type KeyParameters,
+  primeFrom,
+  privateKeyFrom,
+  signEcdsa,
+  signPss,
+  toBytes,
+} from './keys.ts';
 
 /** A key argument in its long form. */
 interface KeyOptions {
@@ -32,7 +41,11 @@ function nextStream(): RandomStream {
 }
 
 function warnUnseeded(api: string): void {
-  const message = msg('node/unseeded', "{api} uses OpenSSL's random number generator here, which the seed does not control", { api });
+  const message = msg(
+    'node/unseeded',
+    "{api} uses OpenSSL's random number generator here, which the seed does not control",
+    { api },
+  );
   current().system.send.warn(message, locationOf());
 }
 
@@ -46,7 +59,8 @@ function orUnseeded<Result>(api: string, seeded: Result | null, real: () => Resu
 
 /** Returns a copy of a string's or a buffer's bytes. */
 function bytesOf(data: unknown = '', encoding?: unknown): Buffer {
-  if (typeof data === 'string') return Buffer.from(data, encoding === 'buffer' ? 'utf8' : (encoding as BufferEncoding));
+  if (typeof data === 'string')
+    return Buffer.from(data, encoding === 'buffer' ? 'utf8' : (encoding as BufferEncoding));
   const view = ArrayBuffer.isView(data) ? data : new Uint8Array(data as ArrayBuffer);
   return Buffer.from(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
 }
@@ -58,7 +72,10 @@ function keyObjectOf(argument: unknown, parse: (key: never) => KeyObject): KeyOb
 }
 
 /** Defines the callback form of a function by its synchronous form. */
-function deriveCallbackForm(name: string, resultsOf: (result: never) => unknown[] = (result) => [result]): void {
+function deriveCallbackForm(
+  name: string,
+  resultsOf: (result: never) => unknown[] = (result) => [result],
+): void {
   const sync = Reflect.get(crypto, `${name}Sync`) as Callback;
   replace(crypto, name, (real) => (...args: unknown[]) => {
     const then = args.at(-1) as Callback;
@@ -74,24 +91,42 @@ function installKeyGeneration(): void {
   replace(crypto, 'generateKeyPairSync', (real) => (type: string, options?: PairOptions) => {
     const { publicKeyEncoding, privateKeyEncoding } = options ?? {};
     // The salt of an encrypted key is OpenSSL's.
-    const key = privateKeyEncoding?.cipher === undefined ? privateKeyFrom(nextStream(), type, options ?? {}) : null;
-    const encode = (each: KeyObject, encoding?: Encoding): unknown => (encoding ? each.export(encoding) : each);
-    const pair = key && { publicKey: encode(createPublicKey(key), publicKeyEncoding), privateKey: encode(key, privateKeyEncoding) };
+    const key =
+      privateKeyEncoding?.cipher === undefined ? privateKeyFrom(nextStream(), type, options ?? {}) : null;
+    const encode = (each: KeyObject, encoding?: Encoding): unknown =>
+      encoding ? each.export(encoding) : each;
+    const pair = key && {
+      publicKey: encode(createPublicKey(key), publicKeyEncoding),
+      privateKey: encode(key, privateKeyEncoding),
+    };
     return orUnseeded<unknown>('crypto.generateKeyPair', pair, () => real(type, options));
   });
-  replace(crypto, 'generateKeySync', (real) => (...args: unknown[]) =>
-    crypto.createSecretKey(bytesFrom(nextStream(), (real(...args) as KeyObject).symmetricKeySize ?? 0)),
+  replace(
+    crypto,
+    'generateKeySync',
+    (real) =>
+      (...args: unknown[]) =>
+        crypto.createSecretKey(bytesFrom(nextStream(), (real(...args) as KeyObject).symmetricKeySize ?? 0)),
   );
-  replace(crypto, 'generatePrimeSync', (real) => (bits: number, options: crypto.GeneratePrimeOptions = {}) => {
-    const isPlain = Number.isInteger(bits) && bits >= 2 && options.safe !== true && options.add === undefined;
-    const prime = isPlain ? primeFrom(nextStream(), bits) : null;
-    const result = prime === null || options.bigint === true ? prime : new Uint8Array(toBytes(prime)).buffer;
-    return orUnseeded<unknown>('crypto.generatePrime', result, () => real(bits, options));
-  });
+  replace(
+    crypto,
+    'generatePrimeSync',
+    (real) =>
+      (bits: number, options: crypto.GeneratePrimeOptions = {}) => {
+        const isPlain =
+          Number.isInteger(bits) && bits >= 2 && options.safe !== true && options.add === undefined;
+        const prime = isPlain ? primeFrom(nextStream(), bits) : null;
+        const result =
+          prime === null || options.bigint === true ? prime : new Uint8Array(toBytes(prime)).buffer;
+        return orUnseeded<unknown>('crypto.generatePrime', result, () => real(bits, options));
+      },
+  );
   deriveCallbackForm('generateKey');
   deriveCallbackForm('generatePrime');
   deriveCallbackForm('generateKeyPair', (pair: object) => Object.values(pair));
-  const { customPromisifyArgs } = requireInternal('internal/util') as { readonly customPromisifyArgs: symbol };
+  const { customPromisifyArgs } = requireInternal('internal/util') as {
+    readonly customPromisifyArgs: symbol;
+  };
   Object.assign(crypto.generateKeyPair, { [customPromisifyArgs]: ['publicKey', 'privateKey'] });
 }
 
@@ -122,7 +157,10 @@ function installKeyAgreement(): void {
         function (this: crypto.DiffieHellman, ...args: unknown[]) {
           if (!hasPrivateKey(this)) {
             // A group's native handle cannot take a private key.
-            const own = 'setPrivateKey' in Object(this) ? this : createDiffieHellman(this.getPrime(), this.getGenerator());
+            const own =
+              'setPrivateKey' in Object(this)
+                ? this
+                : createDiffieHellman(this.getPrime(), this.getGenerator());
             own.setPrivateKey(bytesFrom(nextStream(), this.getPrime().length - 1));
             Reflect.set(this, kHandle, Reflect.get(own, kHandle));
           }
@@ -144,7 +182,13 @@ function hasPrivateKey(exchange: crypto.DiffieHellman): boolean {
 }
 
 /** Returns a seeded signature instead of `signature`, if its algorithm is randomized. */
-function signAgain(random: RandomStream, signature: Buffer, hash: string, data: Buffer, argument: unknown): Buffer {
+function signAgain(
+  random: RandomStream,
+  signature: Buffer,
+  hash: string,
+  data: Buffer,
+  argument: unknown,
+): Buffer {
   const key = keyObjectOf(argument, crypto.createPrivateKey);
   const { dsaEncoding = 'der', padding, saltLength } = argument as KeyOptions;
   const type = key.asymmetricKeyType;
@@ -157,7 +201,13 @@ function signAgain(random: RandomStream, signature: Buffer, hash: string, data: 
 
 function installSignatures(): void {
   replace(crypto, 'sign', (real) => (hash: string | null, data: unknown, key: unknown, then?: Callback) => {
-    const signature = signAgain(nextStream(), real(hash, data, key) as Buffer, hash ?? 'sha256', bytesOf(data), key);
+    const signature = signAgain(
+      nextStream(),
+      real(hash, data, key) as Buffer,
+      hash ?? 'sha256',
+      bytesOf(data),
+      key,
+    );
     return then === undefined ? signature : current().later(() => then(null, signature));
   });
   // Only a `Sign`'s native handle sees its algorithm and all of its data.
@@ -181,7 +231,13 @@ function installSignatures(): void {
     (real) =>
       function (this: object, key: unknown, encoding?: BufferEncoding | 'buffer') {
         const { hash = '', chunks = [] } = inputs.get(Reflect.get(this, kHandle)) ?? {};
-        const signature = signAgain(nextStream(), real.call(this, key) as Buffer, hash, Buffer.concat(chunks), key);
+        const signature = signAgain(
+          nextStream(),
+          real.call(this, key) as Buffer,
+          hash,
+          Buffer.concat(chunks),
+          key,
+        );
         return encoding && encoding !== 'buffer' ? signature.toString(encoding) : signature;
       },
   );
@@ -210,7 +266,8 @@ interface Algorithm {
 
 type CryptoKey = webcrypto.CryptoKey;
 
-const hashOf = ({ hash = '' }: Algorithm): string => (typeof hash === 'string' ? hash : hash.name).replace('SHA-', 'sha');
+const hashOf = ({ hash = '' }: Algorithm): string =>
+  (typeof hash === 'string' ? hash : hash.name).replace('SHA-', 'sha');
 const toArrayBuffer = (bytes: Buffer): ArrayBuffer => new Uint8Array(bytes).buffer;
 
 function installWebCrypto(): void {
@@ -222,13 +279,24 @@ function installWebCrypto(): void {
     const made = (await real.apply(subtle, args)) as CryptoKey | webcrypto.CryptoKeyPair;
     if (!('privateKey' in made)) {
       const { symmetricKeySize = 0 } = crypto.KeyObject.from(made);
-      return importLike(made, made.algorithm.name.match(/^(?:HMAC|AES-[^O])/) ? 'raw' : 'raw-secret', bytesFrom(random, symmetricKeySize));
+      return importLike(
+        made,
+        made.algorithm.name.match(/^(?:HMAC|AES-[^O])/) ? 'raw' : 'raw-secret',
+        bytesFrom(random, symmetricKeySize),
+      );
     }
     const { asymmetricKeyType = '', asymmetricKeyDetails: details } = crypto.KeyObject.from(made.privateKey);
-    const key = privateKeyFrom(random, asymmetricKeyType, { ...details, publicExponent: Number(details?.publicExponent) });
+    const key = privateKeyFrom(random, asymmetricKeyType, {
+      ...details,
+      publicExponent: Number(details?.publicExponent),
+    });
     if (key === null) return orUnseeded('crypto.subtle.generateKey', null, () => made);
     return {
-      publicKey: await importLike(made.publicKey, 'spki', createPublicKey(key).export({ type: 'spki', format: 'der' })),
+      publicKey: await importLike(
+        made.publicKey,
+        'spki',
+        createPublicKey(key).export({ type: 'spki', format: 'der' }),
+      ),
       privateKey: await importLike(made.privateKey, 'pkcs8', key.export({ type: 'pkcs8', format: 'der' })),
     };
   });
@@ -237,7 +305,12 @@ function installWebCrypto(): void {
     const signature = (await result) as ArrayBuffer;
     const { name } = key.algorithm;
     if (name !== 'ECDSA' && name !== 'RSA-PSS') return signature;
-    const options = { key, dsaEncoding: 'ieee-p1363', padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: algorithm.saltLength };
+    const options = {
+      key,
+      dsaEncoding: 'ieee-p1363',
+      padding: constants.RSA_PKCS1_PSS_PADDING,
+      saltLength: algorithm.saltLength,
+    };
     const hash = hashOf(name === 'ECDSA' ? algorithm : key.algorithm);
     return toArrayBuffer(signAgain(random, Buffer.from(signature), hash, bytes, options));
   });
@@ -248,10 +321,14 @@ function installWebCrypto(): void {
     const oaep = { hash: hashOf(key.algorithm), label: bytesOf(algorithm.label) };
     return toArrayBuffer(encryptRsa(random, crypto.KeyObject.from(key), bytes, oaep));
   });
-  replace(subtle, 'wrapKey', (real) => (format: unknown, key: unknown, wrapper?: CryptoKey, algorithm?: unknown) => {
-    if (wrapper?.algorithm?.name === 'RSA-OAEP') warnUnseeded('crypto.subtle.wrapKey');
-    return real.call(subtle, format, key, wrapper, algorithm);
-  });
+  replace(
+    subtle,
+    'wrapKey',
+    (real) => (format: unknown, key: unknown, wrapper?: CryptoKey, algorithm?: unknown) => {
+      if (wrapper?.algorithm?.name === 'RSA-OAEP') warnUnseeded('crypto.subtle.wrapKey');
+      return real.call(subtle, format, key, wrapper, algorithm);
+    },
+  );
 }
 
 /** Copies Web Crypto's data, which the caller may change at once. Node's function rejects anything else. */

@@ -10,7 +10,10 @@ import { type Callback, currentOrNone, replace } from '../process.ts';
 const { DateTimeFormat, getCanonicalLocales } = Intl;
 const RealDate = Date;
 const { parse: parseInHostZone, UTC } = Date;
-const { getTime, setTime, toUTCString } = Date.prototype as unknown as Record<'getTime' | 'setTime' | 'toUTCString', (this: unknown, ms?: number) => number>;
+const { getTime, setTime, toUTCString } = Date.prototype as unknown as Record<
+  'getTime' | 'setTime' | 'toUTCString',
+  (this: unknown, ms?: number) => number
+>;
 const hostLocale = new Intl.Collator().resolvedOptions().locale;
 const dayMs = 86_400_000;
 
@@ -34,7 +37,8 @@ class Zone {
       this.offsets ??= new DateTimeFormat('en-US', { timeZone: this.name, timeZoneName: 'longOffset' });
       const [, sign = '+', hours = 0, minutes = 0, seconds = 0] =
         /GMT([+-])(\d+):(\d+)(?::(\d+))?/.exec(this.offsets.format(atMs)) ?? [];
-      const offsetMs = Number(`${sign}1000`) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds));
+      const offsetMs =
+        Number(`${sign}1000`) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds));
       this.last = { atMs, offsetMs };
     }
     return this.last.offsetMs;
@@ -50,12 +54,17 @@ class Zone {
   /** Formats the time and the zone as `Date.prototype.toTimeString` does. */
   suffix(atMs: number): string {
     const minutes = Math.trunc(this.offsetMs(atMs) / 60_000);
-    const digits = String(100 * Math.trunc(Math.abs(minutes) / 60) + (Math.abs(minutes) % 60)).padStart(4, '0');
+    const digits = String(100 * Math.trunc(Math.abs(minutes) / 60) + (Math.abs(minutes) % 60)).padStart(
+      4,
+      '0',
+    );
     // Zones have names only since 1970.
     const name =
       this.name === 'UTC'
         ? 'Coordinated Universal Time'
-        : new DateTimeFormat('en-US', { timeZone: this.name, timeZoneName: 'long' }).formatToParts(Math.max(atMs, 0)).at(-1)?.value;
+        : new DateTimeFormat('en-US', { timeZone: this.name, timeZoneName: 'long' })
+            .formatToParts(Math.max(atMs, 0))
+            .at(-1)?.value;
     return `GMT${minutes < 0 ? '-' : '+'}${digits} (${name})`;
   }
 }
@@ -121,7 +130,9 @@ function format(date: unknown, parts: readonly ('date' | 'time')[]): string {
   if (Number.isNaN(atMs)) return 'Invalid Date';
   const [weekday, day, month, year, time] = String(toUTCString.call(shifted(date))).split(/,? /);
   return parts
-    .map((part) => (part === 'date' ? `${weekday} ${month} ${day} ${year}` : `${time} ${currentZone().suffix(atMs)}`))
+    .map((part) =>
+      part === 'date' ? `${weekday} ${month} ${day} ${year}` : `${time} ${currentZone().suffix(atMs)}`,
+    )
     .join(' ');
 }
 
@@ -136,13 +147,19 @@ function installLocalTime(prototype: Date): void {
         },
     );
   for (const field of ['FullYear', 'Month', 'Date', 'Day', 'Hours', 'Minutes', 'Seconds', 'Milliseconds']) {
-    const [get, set] = ['get', 'set'].map((verb) => Reflect.get(prototype, `${verb}UTC${field}`) as Callback | undefined);
+    const [get, set] = ['get', 'set'].map(
+      (verb) => Reflect.get(prototype, `${verb}UTC${field}`) as Callback | undefined,
+    );
     method(`get${field}`, (date) => get?.call(shifted(date)));
     if (set !== undefined)
-      method(`set${field}`, (date, ...args) => setTime.call(date, currentZone().toUtcMs(set.apply(shifted(date), args) as number)));
+      method(`set${field}`, (date, ...args) =>
+        setTime.call(date, currentZone().toUtcMs(set.apply(shifted(date), args) as number)),
+      );
   }
   method('getYear', (date) => shifted(date).getUTCFullYear() - 1900);
-  method('getTimezoneOffset', (date) => Math.trunc((getTime.call(date) - getTime.call(shifted(date))) / 60_000));
+  method('getTimezoneOffset', (date) =>
+    Math.trunc((getTime.call(date) - getTime.call(shifted(date))) / 60_000),
+  );
   method('toString', (date) => format(date, ['date', 'time']));
   method('toDateString', (date) => format(date, ['date']));
   method('toTimeString', (date) => format(date, ['time']));
@@ -153,7 +170,8 @@ function adaptArguments(holder: object, name: string, adapt: (...args: unknown[]
   replace(holder, name, (original) => {
     const proxy: Callback = new Proxy(original, {
       apply: (target, self, args) => Reflect.apply(target, self, adapt(...args)),
-      construct: (target, args, made) => Reflect.construct(target, adapt(...args), made === proxy ? target : made),
+      construct: (target, args, made) =>
+        Reflect.construct(target, adapt(...args), made === proxy ? target : made),
     });
     if (original.prototype !== undefined) original.prototype.constructor = proxy;
     return proxy;
@@ -166,13 +184,20 @@ function installLocale(global: typeof globalThis): void {
   for (const name of Object.getOwnPropertyNames(global.Intl))
     if ('supportedLocalesOf' in Object(Reflect.get(global.Intl, name)))
       adaptArguments(global.Intl, name, name === 'DateTimeFormat' ? dated : localized);
-  for (const part of ['', 'Date', 'Time']) adaptArguments(global.Date.prototype, `toLocale${part}String`, dated);
-  for (const { prototype } of [global.Number, global.BigInt]) adaptArguments(prototype, 'toLocaleString', localized);
+  for (const part of ['', 'Date', 'Time'])
+    adaptArguments(global.Date.prototype, `toLocale${part}String`, dated);
+  for (const { prototype } of [global.Number, global.BigInt])
+    adaptArguments(prototype, 'toLocaleString', localized);
   const { prototype: strings } = global.String;
   for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) adaptArguments(strings, name, localized);
-  adaptArguments(strings, 'localeCompare', (other, locales, options) => [other, ...localized(locales, options)]);
+  adaptArguments(strings, 'localeCompare', (other, locales, options) => [
+    other,
+    ...localized(locales, options),
+  ]);
   const formats = global.Intl.DateTimeFormat.prototype;
-  const { get } = Object.getOwnPropertyDescriptor(formats, 'format') as { get: () => (date: number) => string };
+  const { get } = Object.getOwnPropertyDescriptor(formats, 'format') as {
+    get: () => (date: number) => string;
+  };
   Object.defineProperty(formats, 'format', {
     get() {
       const bound = get.call(this);
@@ -190,7 +215,8 @@ export function installDates(global: typeof globalThis): void {
   Object.assign(Original, { now: wallMs, parse });
   const proxy: DateConstructor = new Proxy(Original, {
     apply: () => format(new RealDate(wallMs()), ['date', 'time']),
-    construct: (target, args, made) => Reflect.construct(target, [timeOf(args)], made === proxy ? target : made),
+    construct: (target, args, made) =>
+      Reflect.construct(target, [timeOf(args)], made === proxy ? target : made),
   });
   global.Date = Original.prototype.constructor = proxy;
 }

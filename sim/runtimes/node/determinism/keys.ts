@@ -7,7 +7,8 @@
 import crypto, { type KeyObject } from 'node:crypto';
 import type { RandomStream } from '../../../world/random.ts';
 
-const { checkPrimeSync, constants, createECDH, createHash, createPrivateKey, privateEncrypt, publicEncrypt } = crypto;
+const { checkPrimeSync, constants, createECDH, createHash, createPrivateKey, privateEncrypt, publicEncrypt } =
+  crypto;
 
 /** Returns random bytes. */
 export function bytesFrom(random: RandomStream, count: number): Buffer {
@@ -45,7 +46,11 @@ const curves = [
   ['prime256v1', 'P-256', 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n],
   ['secp256k1', 'secp256k1', 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n],
   ['secp384r1', 'P-384', (1n << 384n) - (1n << 192n) + 0xc7634d81f4372ddf581a0db248b0a77aecec196accc52973n],
-  ['secp521r1', 'P-521', (1n << 521n) - (1n << 260n) + 0xa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n],
+  [
+    'secp521r1',
+    'P-521',
+    (1n << 521n) - (1n << 260n) + 0xa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n,
+  ],
 ] as const;
 
 /** Draws a scalar, and returns it with the coordinates of its multiple of the base point. */
@@ -82,7 +87,11 @@ function fromJwk(fields: Readonly<Record<string, string | Buffer>>): KeyObject {
 }
 
 /** Returns a private key of one of `generateKeyPair`'s types. */
-export function privateKeyFrom(random: RandomStream, type: string, parameters: KeyParameters): KeyObject | null {
+export function privateKeyFrom(
+  random: RandomStream,
+  type: string,
+  parameters: KeyParameters,
+): KeyObject | null {
   if (Object.hasOwn(rawKeys, type)) {
     const [header, length] = rawKeys[type] as (typeof rawKeys)[string];
     const key = Buffer.concat([Buffer.from(header, 'hex'), bytesFrom(random, length)]);
@@ -91,7 +100,10 @@ export function privateKeyFrom(random: RandomStream, type: string, parameters: K
   if (type === 'rsa') return rsaKeyFrom(random, parameters);
   const isNamedCurve = type === 'ec' && (parameters.paramEncoding ?? 'named') === 'named';
   const point = isNamedCurve ? pointFrom(random, parameters.namedCurve) : null;
-  return point && fromJwk({ kty: 'EC', crv: point.crv, x: point.x, y: point.y, d: toBytes(point.scalar, point.length) });
+  return (
+    point &&
+    fromJwk({ kty: 'EC', crv: point.crv, x: point.x, y: point.y, d: toBytes(point.scalar, point.length) })
+  );
 }
 
 function derInteger(value: bigint): Buffer {
@@ -101,7 +113,12 @@ function derInteger(value: bigint): Buffer {
 }
 
 /** Signs a digest with ECDSA (SEC 1, section 4.1.3). The encoding is DER, or else IEEE P1363. */
-export function signEcdsa(random: RandomStream, key: KeyObject, digest: Buffer, isDer: boolean): Buffer | null {
+export function signEcdsa(
+  random: RandomStream,
+  key: KeyObject,
+  digest: Buffer,
+  isDer: boolean,
+): Buffer | null {
   const point = pointFrom(random, key.asymmetricKeyDetails?.namedCurve);
   if (point === null) return null;
   const { order, length, scalar, x } = point;
@@ -116,7 +133,10 @@ export function signEcdsa(random: RandomStream, key: KeyObject, digest: Buffer, 
 
 // --- RSA (RFC 8017)
 
-function rsaKeyFrom(random: RandomStream, { modulusLength: bits = 0, publicExponent = 65_537 }: KeyParameters) {
+function rsaKeyFrom(
+  random: RandomStream,
+  { modulusLength: bits = 0, publicExponent = 65_537 }: KeyParameters,
+) {
   if (!Number.isInteger(bits) || bits < 512 || publicExponent < 3 || publicExponent % 2 !== 1) return null;
   const e = BigInt(publicExponent);
   const factor = (length: number): bigint => {
@@ -126,10 +146,14 @@ function rsaKeyFrom(random: RandomStream, { modulusLength: bits = 0, publicExpon
   const [p, q] = [factor(Math.ceil(bits / 2)), factor(Math.floor(bits / 2))];
   const d = invert(e, (p - 1n) * (q - 1n));
   const numbers = { n: p * q, e, d, p, q, dp: d % (p - 1n), dq: d % (q - 1n), qi: invert(q, p) };
-  return fromJwk({ kty: 'RSA', ...Object.fromEntries(Object.entries(numbers).map(([name, value]) => [name, toBytes(value)])) });
+  return fromJwk({
+    kty: 'RSA',
+    ...Object.fromEntries(Object.entries(numbers).map(([name, value]) => [name, toBytes(value)])),
+  });
 }
 
-const digestOf = (hash: string, ...parts: Buffer[]): Buffer => createHash(hash).update(Buffer.concat(parts)).digest();
+const digestOf = (hash: string, ...parts: Buffer[]): Buffer =>
+  createHash(hash).update(Buffer.concat(parts)).digest();
 const modulusBits = (key: KeyObject): number => key.asymmetricKeyDetails?.modulusLength ?? 0;
 
 /** Returns `data` XOR MGF1(`seed`) (appendix B.2.1). */
@@ -141,14 +165,23 @@ function masked(hash: string, data: Buffer, seed: Buffer): Buffer {
 }
 
 /** Signs a digest with RSASSA-PSS (section 9.1.1). `saltLength` may be one of Node's RSA_PSS constants. */
-export function signPss(random: RandomStream, key: KeyObject, hash: string, digest: Buffer, saltLength = -2): Buffer {
+export function signPss(
+  random: RandomStream,
+  key: KeyObject,
+  hash: string,
+  digest: Buffer,
+  saltLength = -2,
+): Buffer {
   const bits = modulusBits(key) - 1;
   const room = Math.ceil(bits / 8) - digest.length - 2;
   const salt = bytesFrom(random, saltLength === -1 ? digest.length : saltLength < 0 ? room : saltLength);
   const seed = digestOf(hash, Buffer.alloc(8), digest, salt);
   const block = masked(hash, Buffer.concat([Buffer.alloc(room - salt.length), Buffer.of(1), salt]), seed);
   const encoded = BigInt.asUintN(bits, toInteger(Buffer.concat([block, seed, Buffer.of(0xbc)])));
-  return privateEncrypt({ key, padding: constants.RSA_NO_PADDING }, toBytes(encoded, Math.ceil((bits + 1) / 8)));
+  return privateEncrypt(
+    { key, padding: constants.RSA_NO_PADDING },
+    toBytes(encoded, Math.ceil((bits + 1) / 8)),
+  );
 }
 
 /** Encrypts with RSAES-OAEP (section 7.1.1) or, without `oaep`, with RSAES-PKCS1-v1_5 (section 7.2.1). */
@@ -162,7 +195,12 @@ export function encryptRsa(
   const encrypt = (...parts: Uint8Array[]): Buffer =>
     publicEncrypt({ key, padding: constants.RSA_NO_PADDING }, Buffer.concat([Buffer.of(0), ...parts]));
   if (oaep === null)
-    return encrypt(Buffer.of(2), bytesFrom(random, length - data.length - 3).map((byte) => byte || 1), Buffer.of(0), data);
+    return encrypt(
+      Buffer.of(2),
+      bytesFrom(random, length - data.length - 3).map((byte) => byte || 1),
+      Buffer.of(0),
+      data,
+    );
   const label = digestOf(oaep.hash, oaep.label);
   const seed = bytesFrom(random, label.length);
   const zeros = Buffer.alloc(length - data.length - 2 * label.length - 2);

@@ -28,7 +28,12 @@ function createPerfHooks(process: NodeProcess): object {
   };
   const instances = new Map<string, { exports: object }>(
     Object.entries({
-      'internal/perf/utils': { now, getMilestoneTimestamp: () => 0, getTimeOriginTimestamp: () => originMs, refreshTimeOrigin: noop },
+      'internal/perf/utils': {
+        now,
+        getMilestoneTimestamp: () => 0,
+        getTimeOriginTimestamp: () => originMs,
+        refreshTimeOrigin: noop,
+      },
       'internal/perf/event_loop_utilization': { eventLoopUtilization },
       'internal/perf/event_loop_delay': monitorEventLoopDelay,
     }).map(([id, exports]) => [id, { exports }]),
@@ -64,6 +69,12 @@ function createPerfHooks(process: NodeProcess): object {
 export function installPerformance(): void {
   defineBuiltin('perf_hooks', createPerfHooks);
   replace(perfHooks.performance, 'now', () => () => currentOrNone()?.uptimeMs ?? 0);
-  for (const name of Object.keys(perfHooks).filter((each) => /^performance/i.test(each) && each in globalThis))
-    defineGlobal(name, (process) => Reflect.get(builtinOf(process, 'perf_hooks'), name), Reflect.get(perfHooks, name));
+  for (const name of Object.keys(perfHooks).filter(
+    (each) => /^performance/i.test(each) && each in globalThis,
+  ))
+    defineGlobal(
+      name,
+      (process) => Reflect.get(builtinOf(process, 'perf_hooks'), name),
+      Reflect.get(perfHooks, name),
+    );
 }
