@@ -3,6 +3,7 @@
  * that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
  * the viewer's web worker can simulate it.
  */
+import { withoutCombinations } from '../../sim/run/deployment.ts';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -83,7 +84,7 @@ function traceContent(path: string): ViewerContent {
 
 async function liveContent(path: string): Promise<ViewerContent> {
   const { scenario } = loadScenario(path);
-  if (Object.values(scenario.machines).some(({ kind }) => kind === 'node' || kind === 'redis'))
+  if (withoutCombinations(scenario.machines).some(({ kind }) => kind === 'node' || kind === 'redis'))
     throw new UsageError(
       `${path}: node() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
     );

@@ -1,10 +1,10 @@
-import { defineFault, field, type Finding, msg, type ProcessMachine, type Service } from 'detcd';
+import { defineFault, field, type Finding, msg, type Service, type SpawnedProcess } from 'detcd';
 import { type Retention, type Server, serverRuntime } from './server.ts';
 
 export const rotateKey = defineFault({
   kind: 'rotateKey',
   fields: { machine: field.machine },
-  apply(machines: ProcessMachine<Server>[], { machine }, cause) {
+  apply(machines: SpawnedProcess<Server>[], { machine }, cause) {
     const target = machines.find(({ number }) => number === machine);
     // `post` waits while the process is paused, and does nothing if the process dies first.
     target?.host?.post(() => target.process?.rotateKey(), 0, cause);
@@ -13,7 +13,7 @@ export const rotateKey = defineFault({
   draw: (_machines, { machine }) => ({ machine }),
 });
 
-function findMissingKey({ host, process: server }: ProcessMachine<Server>): Finding {
+function findMissingKey({ host, process: server }: SpawnedProcess<Server>): Finding {
   if (host === null || server === null) return null;
   for (const [session, key] of server.sessions) {
     if (server.keys.has(key)) continue;

@@ -6,6 +6,7 @@
 import { msg } from '../base/message.ts';
 import { reloaderOf } from '../run/reload.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
+import { withoutCombinations } from '../run/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { retireWorker } from '../runtimes/node/session.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -58,7 +59,7 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
   const [first, ...others] = info.verdict.violations;
   const reload = reloaderOf(request.scenario);
   if (first === undefined || reload === undefined) return file;
-  if (!Object.values(request.scenario.machines).some(programOf)) return file;
+  if (!withoutCombinations(request.scenario.machines).some(programOf)) return file;
   if (digestOf({ ...request, scenario: reload() }) === info.digest) return file;
   const hint = msg(
     'run/module-state',

@@ -128,6 +128,8 @@ function isRuledOut(fault: ScheduledFault, scenario: CompleteScenario, lanes: re
   const registry = new FaultRegistry(Object.values(scenario.machines));
   const type = registry.find(fault);
   if (type === undefined || !isFault(fault, registry, { ...defaultLinks, ...scenario.links })) return false;
+  // `versions` upgrades its machines whatever the nemesis does.
+  if (fault.kind === 'upgrade') return false;
   if (typeof nemesis === 'function') return !injectsFaults(scenario);
   const { faults, machines, exempt = [] } = nemesis;
   if (faults?.some((family) => family === familyOf(fault)) === false) return true;

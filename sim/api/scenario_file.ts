@@ -12,6 +12,7 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { UsageError } from '../base/input.ts';
 import { setReloader } from '../run/reload.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario.ts';
+import { withoutCombinations } from '../run/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
@@ -88,7 +89,7 @@ function reloadable(path: string, exports: Exports, moduleOf: () => string): Com
     );
   }
   const reload = (): unknown => defaultExport(path, bundledExports(path, moduleOf()));
-  const hasPrograms = Object.values(scenario.machines).some(programOf);
+  const hasPrograms = withoutCombinations(scenario.machines).some(programOf);
   if (hasPrograms) checkSharedVariables(path, readFileSync(moduleOf(), 'utf8'), reload() as Scenario);
   // Bundling takes about a second, so the first run uses the instance that is already loaded. That is not
   // possible with callback programs, because each of their boots needs a new instance from the bundle.

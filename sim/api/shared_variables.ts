@@ -6,6 +6,7 @@
  */
 import { UsageError } from '../base/input.ts';
 import type { Scenario } from '../run/scenario.ts';
+import { withoutCombinations } from '../run/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { findField } from './user_code.ts';
 
@@ -17,7 +18,7 @@ const change = String.raw`(?:\.[\w$]+|\[.*?\])*(?:\+\+|--| [-+*|?&]{0,2}= |\.(?:
  */
 export function checkSharedVariables(path: string, bundle: string, scenario: Scenario): void {
   const { machines = {}, check, always = {}, eventually = {} } = scenario;
-  const programs = codeOf(Object.values(machines).map(programOf));
+  const programs = codeOf(withoutCombinations(machines).map(programOf));
   const readers = {
     check: codeOf([check]),
     always: codeOf(Object.values(always)),

@@ -45,6 +45,11 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   readonly does?: string;
   /**
+   * Describes what is wrong with a fault that names something its machine does not have.
+   * @internal
+   */
+  findProblem?(world: Context, action: Action, nameOf: NameOf): string | undefined;
+  /**
    * Whether the fault applies in the current state. Must have no side effects.
    * @internal
    */
@@ -202,25 +207,37 @@ export interface FaultWorld {
   reached(goal: string): void;
 }
 
-/** A machine as faults see it: its process, disk and clock. */
-export interface Machine {
+/** What a process fault acts on: all processes of a machine, or one of them. */
+export interface ProcessTarget {
+  /** Whether a process is running. `booting` is true while a start is pending. */
+  readonly isUp: boolean;
+  readonly booting: boolean;
+  readonly acceptsSignals: boolean;
+  readonly paused: boolean;
+  readonly isTerminating: boolean;
+  /** Whether `scheduleBoot` has an effect now. */
+  readonly canStart: boolean;
+  readonly versions: readonly string[];
+  kill(cause: number): void;
+  scheduleBoot(): void;
+  terminate(cause: number): void;
+  pause(cause: number): void;
+  resume(cause: number): void;
+  upgrade?(version: string, cause: number): void;
+}
+
+/** A machine as faults see it: its processes, disk and clock. */
+export interface Machine extends ProcessTarget {
   readonly number: number;
   readonly disk: VirtualDisk;
   readonly clock: MachineClock;
   /** The trace event that is recorded as the cause of the machine's next events. */
   cause: number;
-  /** Whether the process is running. `booting` is true while its start is pending. */
-  readonly isUp: boolean;
-  readonly booting: boolean;
-  readonly acceptsSignals: boolean;
-  readonly paused: boolean;
+  readonly processNames: readonly string[];
+  /** Returns the process with this name, or without a name the whole machine. */
+  target(process?: string): ProcessTarget;
   crash(mode: CrashMode, cause: number): void;
-  kill(cause: number): void;
   closeStreams(): void;
-  scheduleBoot(): void;
-  terminate(cause: number): void;
-  pause(cause: number): void;
-  resume(cause: number): void;
 }
 
 interface MachineClock {
@@ -280,8 +297,9 @@ export interface DiskPolicy {
 export interface VerbHost {
   readonly random: RandomStream;
   readonly usualLinks: LinkParameters;
-  isUp(member: MachineRef): boolean;
-  isPaused(member: MachineRef): boolean;
+  isUp(member: MachineRef, process?: string): boolean;
+  isPaused(member: MachineRef, process?: string): boolean;
+  canStart(member: MachineRef, process?: string): boolean;
   disk(member: MachineRef): DiskView;
   mediaFolder(member: MachineRef): string;
   /**

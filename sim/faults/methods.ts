@@ -8,6 +8,8 @@ import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
  * The nemesis methods of the generic faults. Each method is implemented in the `verbs` field of its fault
  * type's definition. The methods are declared again here because the compiler drops docstrings from inferred
  * types.
+ *
+ * A method with a `process` parameter acts on that process of the machine, and by default on all of them.
  */
 export interface FaultMethods {
   /**
@@ -19,22 +21,30 @@ export interface FaultMethods {
    */
   crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
   /**
-   * Starts a machine that is down. If its page cache still serves data from a failed sync, the machine is
+   * Starts a machine that is down, or one that is handling SIGTERM once it has exited. If its page cache still serves data from a failed sync, the machine is
    * power-cycled first. Returns false if the limits on disk damage (the fault atlas) veto the start, as they
    * may for a wiped disk.
    */
-  restart(member: MachineRef): boolean;
+  restart(member: MachineRef, process?: string): boolean;
   /** Pauses the process until `resume`, like SIGSTOP. Its disk keeps working. */
-  pause(member: MachineRef): void;
-  /** Resumes a paused process, which then handles its queued events in order. */
-  resume(member: MachineRef): void;
-  /** Sends SIGTERM: the process exits after syncing everything. Returns false if it is not running. */
-  stop(member: MachineRef): boolean;
+  pause(member: MachineRef, process?: string): void;
+  /** Resumes a paused process, which then handles its queued events. */
+  resume(member: MachineRef, process?: string): void;
+  /**
+   * Sends SIGTERM, and SIGKILL if the process outlives its grace period. It then stays down until `restart`.
+   * Returns false if it is not running.
+   */
+  stop(member: MachineRef, process?: string): boolean;
   /**
    * Sends SIGKILL: the process ends at once and the machine keeps running. Returns false if the process is
    * not running.
    */
-  kill(member: MachineRef): boolean;
+  kill(member: MachineRef, process?: string): boolean;
+  /**
+   * Installs another of the machine's `versions`, newer or older. A running process gets SIGTERM, and that
+   * version starts once it has exited. Throws UsageError if there is no such version.
+   */
+  upgrade(member: MachineRef, version: string, process?: string): void;
   /**
    * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
    * stays open.

@@ -20,6 +20,7 @@ import {
   type DiskView,
   type DrawOptions,
   type FaultWorld,
+  type ProcessTarget,
   type VerbHost,
   verbsOf,
 } from './fault.ts';
@@ -35,7 +36,7 @@ import {
 } from './fields.ts';
 import type { FaultMethods } from './methods.ts';
 import { genericFaults, type ScheduledFault } from './schedule.ts';
-import { aCrashMode } from './process.ts';
+import { aCrashMode, findUnknownProcess } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 
 /** A service's replicas, as the nemesis sees them. */
@@ -64,6 +65,16 @@ export interface RandomFault {
   heal(): void;
 }
 
+/** Options of `rollingUpgrade`. */
+export interface RollingUpgradeOptions {
+  /** The time between the end of one machine's old version and the next machine's upgrade (default 1,000). */
+  readonly stepMs?: number;
+  /** The process to upgrade (default: each process that has the version). */
+  readonly process?: string | undefined;
+}
+
+const rollingUpgradeSchema = z.strictObject({ stepMs: aDuration, process: z.string() }).partial();
+
 /** What a nemesis needs from its run. */
 export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
   readonly lanes: readonly Lane[];
@@ -80,7 +91,7 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   apply(action: AnyAction): boolean;
 }
 
-/** How long to wait for a member to exit after SIGTERM. It takes longer only if its disk is stalled. */
+/** How long to wait for an etcd member to exit after SIGTERM. It takes longer only if its disk is stalled. */
 const stopTimeoutMs = 10_000;
 
 /** How often a script polls for the current leader. */
@@ -218,15 +229,33 @@ export class Nemesis implements VerbHost {
     return this.groupOf(member)?.believesItLeads(this.machine(member)) ?? false;
   }
 
-  /** Whether the machine's process is running, paused or about to start. */
-  isUp(member: MachineRef): boolean {
-    const { isUp, booting } = this.host.machine(this.machine(member));
+  /** Whether a process of the machine, or the named one, is running, paused or about to start. */
+  isUp(member: MachineRef, process?: string): boolean {
+    const { isUp, booting } = this.target(member, process);
     return isUp || booting;
   }
 
-  /** Whether the machine's process is paused. */
-  isPaused(member: MachineRef): boolean {
-    return this.host.machine(this.machine(member)).paused;
+  /** Whether the machine, or the named process alone, is paused. */
+  isPaused(member: MachineRef, process?: string): boolean {
+    return this.target(member, process).paused;
+  }
+
+  /** Whether `restart` would start a process: one that is down, or that is handling SIGTERM. */
+  canStart(member: MachineRef, process?: string): boolean {
+    return this.target(member, process).canStart;
+  }
+
+  /** Returns the names by which a fault can target one of the machine's processes. */
+  processes(member: MachineRef): readonly string[] {
+    return this.host.machine(this.machine(member)).processNames;
+  }
+
+  private target(member: MachineRef, process: string | undefined): ProcessTarget {
+    const number = this.machine(member);
+    const machine = this.host.machine(number);
+    const problem = findUnknownProcess(machine, process, this.lane(number).name);
+    if (problem !== undefined) throw new UsageError(problem);
+    return machine.target(process);
   }
 
   /** Whether the member is a non-voting learner. */
@@ -463,12 +492,13 @@ export class Nemesis implements VerbHost {
 
   /**
    * Sends SIGTERM, waits for the process to exit, waits `downMs` and restarts it. Returns false if the
-   * process was not running or did not exit within 10 s.
+   * process was not running or did not exit. The wait lasts for its grace period, or 10 s for etcd.
    */
   *restartGracefully(member: MachineRef, downMs: number): Script<boolean> {
     checkArguments('restartGracefully', { downMs }, { downMs: aDuration });
     if (!this.stop(member)) return false;
-    const ended = yield* until(() => !this.isUp(member), stopTimeoutMs);
+    const timeoutMs = this.target(member, undefined).isTerminating ? Infinity : stopTimeoutMs;
+    const ended = yield* until(() => !this.isUp(member) || (timeoutMs === Infinity && !this.target(member, undefined).isTerminating), timeoutMs);
     yield* sleep(downMs);
     this.restart(member);
     return ended;
@@ -485,6 +515,19 @@ export class Nemesis implements VerbHost {
       if (how === 'graceful') yield* this.restartGracefully(member, downMs);
       else yield* this.bounce(member, downMs);
       yield* this.untilCaughtUp(member);
+    }
+  }
+
+  /**
+   * Switches the machines to another of their `versions`, one by one in random order. After each, it waits
+   * until the old version has exited, and then for `stepMs`. To roll back, name the older version.
+   */
+  *rollingUpgrade(machines: MachineList, version: string, options: RollingUpgradeOptions = {}): Script {
+    const { stepMs = 1000, process } = checkInput(rollingUpgradeSchema, options, 'rollingUpgrade');
+    for (const member of this.random.shuffle(this.machines(machines))) {
+      this.upgrade(member, version, process);
+      yield* until(() => !this.target(member, process).isTerminating, Infinity);
+      yield* sleep(stepMs);
     }
   }
 

@@ -2,15 +2,18 @@
  * Process faults:
  *
  * - Power loss ends the process at once. `mode` decides which unsynced writes survive.
- * - SIGTERM ends the process after it has synced everything.
+ * - SIGTERM asks the process to exit. If it is still running after its grace period, it is killed.
  * - SIGKILL ends the process at once. The page cache survives, so the next process sees unsynced writes that
  *   a later power loss can still drop.
- * - A pause queues the process's events. They are handled in order when it resumes.
+ * - A pause queues the process's events. They are handled when it resumes.
+ * - An upgrade is SIGTERM, followed by a start of another version on the same disk.
+ *
+ * All but a power loss can name one `process`. Without that, they hit all processes of the machine.
  */
 import * as z from 'zod';
 import { msg } from '../base/message.ts';
 import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
-import { type DiskView, fault, faultLabel, namesIn, type MenuTarget, type VerbHost } from './fault.ts';
+import { type DiskView, fault, faultLabel, type FaultWorld, type Machine, type MenuTarget, type NameOf, namesIn, type ProcessTarget, type VerbHost } from './fault.ts';
 import { aMachine, checkArguments, type MachineRef } from './fields.ts';
 
 const crashModeDescriptions = {
@@ -34,6 +37,45 @@ function hasVolatileState(disk: DiskView): boolean {
 /** Returns the member that is selected in the viewer if its process is running or paused, and 0 otherwise. */
 export function runningOf(target: MenuTarget): number {
   return target.kind === 'member' && target.life !== 'down' ? target.member : 0;
+}
+
+const processFields = { member: aMachine, process: z.string().optional() };
+
+interface ProcessAction {
+  readonly member: number;
+  readonly process?: string;
+}
+
+function targetOf(world: FaultWorld, { member, process }: ProcessAction): ProcessTarget {
+  return world.machine(member).target(process);
+}
+
+/** Describes the problem if the machine, which is called `name`, has no such process. */
+export function findUnknownProcess({ processNames }: Machine, process: string | undefined, name: string): string | undefined {
+  if (process === undefined || processNames.includes(process)) return undefined;
+  const fix = processNames.length > 1 ? `use ${processNames.join(', ')}` : 'it runs only one, so leave the name out';
+  return `${name} has no process "${process}": ${fix}.`;
+}
+
+function findProblem(world: FaultWorld, { member, process }: ProcessAction, nameOf: NameOf): string | undefined {
+  return findUnknownProcess(world.machine(member), process, nameOf(member));
+}
+
+/** Formats the targets of faults: `api-1 app-2/worker`. */
+function targetNames(actions: readonly ProcessAction[], nameOf: NameOf): string {
+  return actions
+    .map(({ member, process }) => (process === undefined ? nameOf(member) : `${nameOf(member)}/${process}`))
+    .join(' ');
+}
+
+/** Returns the `line` of a fault whose method takes a machine and optionally a process. */
+function lineOf(method: string) {
+  return ({ member, process }: ProcessAction, literal: (value: unknown) => string): string =>
+    `${method}(${member}${process === undefined ? '' : `, ${literal(process)}`})`;
+}
+
+function named(process: string | undefined): { readonly process?: string } {
+  return process === undefined ? {} : { process };
 }
 
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
@@ -90,8 +132,9 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   },
 });
 
-const restart = fault('restart', { member: aMachine })({
-  does: 'starts the process 20 ms later, from the contents of its disk',
+const restart = fault('restart', processFields)({
+  does: 'starts the process 20 ms later, from the contents of its disk. A process that is handling SIGTERM exits first',
+  findProblem,
   /**
    * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
    * wiped disk, or on a page cache that still serves data from a failed sync.
@@ -105,19 +148,19 @@ const restart = fault('restart', { member: aMachine })({
     return kinds.length === 0 ? null : { kinds, members: [action.member] };
   },
   apply(world, action) {
-    const machine = world.machine(action.member);
-    if (!machine.isUp && !machine.booting) machine.scheduleBoot();
+    const target = targetOf(world, action);
+    if (target.canStart) target.scheduleBoot();
   },
-  describe: (action, nameOf) => msg('fault/restart', 'restart {machine}', { machine: nameOf(action.member) }),
+  describe: (action, nameOf) => msg('fault/restart', 'restart {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
-    faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
-  line: (action) => `restart(${action.member})`,
+  line: lineOf('restart'),
   verbs: {
-    restart(this: VerbHost, member: MachineRef): boolean {
-      if (this.isUp(member)) return true;
-      if (this.disk(member).hidesLoss) this.inject({ kind: 'crash', member, mode: 'drop' });
-      return this.inject({ kind: 'restart', member });
+    restart(this: VerbHost, member: MachineRef, process?: string): boolean {
+      if (!this.canStart(member, process)) return true;
+      if (!this.isUp(member) && this.disk(member).hidesLoss) this.inject({ kind: 'crash', member, mode: 'drop' });
+      return this.inject({ kind: 'restart', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -126,19 +169,20 @@ const restart = fault('restart', { member: aMachine })({
       : [],
 });
 
-const pause = fault('pause', { member: aMachine })({
+const pause = fault('pause', processFields)({
   does: 'pauses the process and queues its events. Its disk keeps working',
+  findProblem,
   apply(world, action, cause) {
-    const machine = world.machine(action.member);
-    if (machine.acceptsSignals && !machine.paused) machine.pause(cause);
+    const target = targetOf(world, action);
+    if (target.acceptsSignals && !target.paused) target.pause(cause);
   },
-  describe: (action, nameOf) => msg('fault/pause', 'pause {machine}', { machine: nameOf(action.member) }),
+  describe: (action, nameOf) => msg('fault/pause', 'pause {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
-    faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: namesIn(actions, nameOf) })),
-  line: (action) => `pause(${action.member})`,
+    faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: targetNames(actions, nameOf) })),
+  line: lineOf('pause'),
   verbs: {
-    pause(this: VerbHost, member: MachineRef): void {
-      if (this.isUp(member) && !this.isPaused(member)) this.inject({ kind: 'pause', member });
+    pause(this: VerbHost, member: MachineRef, process?: string): void {
+      if (this.isUp(member, process) && !this.isPaused(member, process)) this.inject({ kind: 'pause', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -147,20 +191,21 @@ const pause = fault('pause', { member: aMachine })({
       : [],
 });
 
-const resume = fault('resume', { member: aMachine })({
-  does: 'resumes the process, which handles the queued events in order',
+const resume = fault('resume', processFields)({
+  does: 'resumes the process, which handles the queued events',
+  findProblem,
   apply(world, action, cause) {
-    const machine = world.machine(action.member);
-    if (machine.paused) machine.resume(cause);
+    const target = targetOf(world, action);
+    if (target.paused) target.resume(cause);
   },
-  describe: (action, nameOf) => msg('fault/resume', 'resume {machine}', { machine: nameOf(action.member) }),
+  describe: (action, nameOf) => msg('fault/resume', 'resume {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
-    faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: namesIn(actions, nameOf) })),
+    faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
-  line: (action) => `resume(${action.member})`,
+  line: lineOf('resume'),
   verbs: {
-    resume(this: VerbHost, member: MachineRef): void {
-      if (this.isPaused(member)) this.inject({ kind: 'resume', member });
+    resume(this: VerbHost, member: MachineRef, process?: string): void {
+      if (this.isPaused(member, process)) this.inject({ kind: 'resume', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -169,18 +214,19 @@ const resume = fault('resume', { member: aMachine })({
       : [],
 });
 
-const stop = fault('stop', { member: aMachine })({
-  does: 'SIGTERM: the process exits after syncing everything (trace event `stopped`)',
-  permits: (world, action) => world.machine(action.member).acceptsSignals,
-  apply: (world, action, cause) => world.machine(action.member).terminate(cause),
+const stop = fault('stop', processFields)({
+  does: 'SIGTERM, and SIGKILL if the process outlives its grace period',
+  findProblem,
+  permits: (world, action) => targetOf(world, action).acceptsSignals,
+  apply: (world, action, cause) => targetOf(world, action).terminate(cause),
   describe: (action, nameOf) =>
-    msg('fault/stop', 'stop {machine} gracefully', { machine: nameOf(action.member) }),
+    msg('fault/stop', 'stop {machine} gracefully', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
-    faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
-  line: (action) => `stop(${action.member})`,
+    faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: targetNames(actions, nameOf) })),
+  line: lineOf('stop'),
   verbs: {
-    stop(this: VerbHost, member: MachineRef): boolean {
-      return this.inject({ kind: 'stop', member });
+    stop(this: VerbHost, member: MachineRef, process?: string): boolean {
+      return this.inject({ kind: 'stop', member, ...named(process) });
     },
   },
   menu(target) {
@@ -191,17 +237,18 @@ const stop = fault('stop', { member: aMachine })({
   },
 });
 
-const kill = fault('kill', { member: aMachine })({
+const kill = fault('kill', processFields)({
   does: 'SIGKILL: unsynced writes stay in the page cache',
-  permits: (world, action) => world.machine(action.member).acceptsSignals,
-  apply: (world, action, cause) => world.machine(action.member).kill(cause),
-  describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: nameOf(action.member) }),
+  findProblem,
+  permits: (world, action) => targetOf(world, action).acceptsSignals,
+  apply: (world, action, cause) => targetOf(world, action).kill(cause),
+  describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
-    faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: namesIn(actions, nameOf) })),
-  line: (action) => `kill(${action.member})`,
+    faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: targetNames(actions, nameOf) })),
+  line: lineOf('kill'),
   verbs: {
-    kill(this: VerbHost, member: MachineRef): boolean {
-      return this.inject({ kind: 'kill', member });
+    kill(this: VerbHost, member: MachineRef, process?: string): boolean {
+      return this.inject({ kind: 'kill', member, ...named(process) });
     },
   },
   menu: (target) => {
@@ -218,9 +265,43 @@ const kill = fault('kill', { member: aMachine })({
   },
 });
 
+const upgrade = fault('upgrade', { ...processFields, version: z.string() })({
+  does: 'installs another of the `versions` of a process, and restarts the process gracefully if it is running',
+  findProblem(world, action, nameOf) {
+    const { versions } = targetOf(world, action);
+    const fix = versions.length > 0 ? `use ${versions.join(', ')}` : 'declare its versions with versions()';
+    return (
+      findProblem(world, action, nameOf) ??
+      (versions.includes(action.version)
+        ? undefined
+        : `${targetNames([action], nameOf)} has no version "${action.version}": ${fix}.`)
+    );
+  },
+  apply: (world, action, cause) => targetOf(world, action).upgrade?.(action.version, cause),
+  describe: (action, nameOf) =>
+    msg('fault/upgrade', 'switch {machine} to {version}', {
+      machine: targetNames([action], nameOf),
+      version: action.version,
+    }),
+  flag: (actions, nameOf) =>
+    faultLabel(
+      msg('fault/upgrade-flag', '{machines} to {version}', {
+        machines: targetNames(actions, nameOf),
+        version: actions[0].version,
+      }),
+    ),
+  line: ({ member, version, process }, literal) =>
+    `upgrade(${member}, ${literal(version)}${process === undefined ? '' : `, ${literal(process)}`})`,
+  verbs: {
+    upgrade(this: VerbHost, member: MachineRef, version: string, process?: string): void {
+      this.inject({ kind: 'upgrade', member, ...named(process), version });
+    },
+  },
+});
+
 /**
  * The process faults. They are split into two lists, `lifeFaults` and `endFaults`, so that `genericFaults`
  * can put the network faults between them.
  */
 export const lifeFaults = [crash, restart, pause, resume] as const;
-export const endFaults = [stop, kill] as const;
+export const endFaults = [stop, kill, upgrade] as const;

@@ -26,7 +26,8 @@ import {
 } from '../world/script.ts';
 import { copyData, ProgramError, transmit } from './datagrams.ts';
 import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts';
-import { type ProcessHost, ProcessMachine } from './process.ts';
+import type { ProcessHost } from './process.ts';
+import { ProcessMachine } from './process_machine.ts';
 import type { World } from './world.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
@@ -226,7 +227,9 @@ export class ScriptClients implements ClientPool<Client> {
         this.runScript(host, i);
         return {};
       };
-      return new ProcessMachine(world, world.endpointOfClient(i + 1), { name: 'workload', start }, 'never');
+      const machine = new ProcessMachine(world, world.endpointOfClient(i + 1));
+      machine.install({ name: 'workload', start }, { restart: 'never' });
+      return machine;
     });
   }
 
@@ -236,9 +239,9 @@ export class ScriptClients implements ClientPool<Client> {
     if (phase === 'workload') this.world.declare(progress);
     for (const state of this.states) state.isFinished = false;
     for (const [i, machine] of this.machines.entries()) {
-      const { host } = machine;
+      const [host] = machine.hosts;
       const delayNs = this.world.drawBootDelayNs();
-      if (host === null) machine.scheduleBoot(delayNs);
+      if (host === undefined) machine.scheduleBoot(delayNs);
       else host.post(() => this.runScript(host, i), delayNs);
     }
   }
@@ -341,7 +344,7 @@ export class ScriptClients implements ClientPool<Client> {
     const [number = 0, ...others] =
       typeof to === 'string' ? this.world.dns.resolve(to) : [this.members[to - 1]];
     const server = this.world.endpoints[number];
-    if (server instanceof ProcessMachine && others.length === 0) return server as ProcessMachine;
+    if (server instanceof ProcessMachine && others.length === 0) return server;
     throw new ProgramError(
       `request: there is no member ${to}: use 1 to ${this.members.length}, or one machine's name`,
     );
@@ -492,7 +495,7 @@ function sendRequest(
     });
   };
   carry('request', machine.number, server.number, operation.event, (event) => {
-    const { host, process } = server;
+    const { host, process } = server.receiverFor('onRequest');
     const reply = (result: RequestResult, cause: number): void =>
       carry('response', server.number, machine.number, cause, () => operation.complete(result));
     if (host === null || process?.onRequest === undefined) return reply({ status: 'refused' }, event);

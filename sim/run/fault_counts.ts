@@ -5,13 +5,14 @@ import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
 import { defaultDiskLatency } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 
-/** The default nemesis's families, and `disk` for the damage that only a script injects. */
-type Family = FaultFamily | 'disk';
+/** The default nemesis's families, `disk` for the damage that only a script injects, and `upgrade`. */
+type Family = FaultFamily | 'disk' | 'upgrade';
 
 const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
   crash: ['crash'],
   kill: ['kill'],
   stop: ['stop'],
+  upgrade: ['upgrade'],
   pause: ['pause'],
   partition: ['partition'],
   network: ['links', 'link', 'clog', 'hold', 'letThrough'],

@@ -15,7 +15,8 @@ import { genericFaults, type ScheduledFault, type FaultAction } from '../faults/
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../faults/nemesis.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 import { VirtualMachine } from './machine.ts';
-import { type NodeStatus, ProcessMachine } from './process.ts';
+import type { NodeStatus } from './process.ts';
+import { ProcessMachine } from './process_machine.ts';
 import type { MachineGroup, World } from './world.ts';
 
 /** How a service's instance takes part in fault injection. The generic faults need none of this. */
@@ -229,12 +230,16 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       if (policy !== this.diskPolicy(number))
         reject(`${name} has a different disk policy: name machines of one service.`);
     }
+    const nameOf = (number: number): string => this.world.nameOf(number);
+    const problem = owner === undefined ? this.faults.find(action)?.findProblem?.(this, action, nameOf) : undefined;
+    if (problem !== undefined) reject(problem);
   }
 
   private defaultView({ members, machines }: MachineGroup): GroupView {
     const statusOf = (number: number): NodeStatus | undefined => {
       const machine = this.machine(number);
-      return machine instanceof ProcessMachine ? machine.host?.status : undefined;
+      const statuses = machine instanceof ProcessMachine ? machine.hosts.map(({ status }) => status) : [];
+      return statuses.find(({ role }) => role !== 'follower') ?? statuses[0];
     };
     const isMember = (number: number): boolean =>
       members.includes(number) || this.machine(number).incarnation > 0;

@@ -6,6 +6,8 @@ import { type LogEntry, parseLogLine } from './log_formats.ts';
 export interface LogRecord {
   /** The name of the machine that logged the line. */
   readonly machine: string;
+  /** The name of the process that logged it, if the machine has several. */
+  readonly process?: string;
   /** True virtual time, whatever the machine's clock shows. */
   readonly atMs: number;
   /** The logged line. */
@@ -30,6 +32,7 @@ export interface ClientNote {
 /** A line as it was logged. */
 export interface LogLine {
   readonly machine: string;
+  readonly process?: string | undefined;
   readonly atNs: number;
   /** Its id in the trace. */
   readonly event: number;
@@ -88,14 +91,14 @@ export class Logs {
   private entryAt(at: number): LogEntry & { readonly record: LogRecord } {
     const known = this.entries[at];
     if (known !== undefined) return known;
-    const { machine, atNs, text, fields } = this.lines[at] as LogLine;
+    const { machine, process, atNs, text, fields } = this.lines[at] as LogLine;
     const following = (): string[] => {
       const next = this.lines.slice(at + 1, at + 1 + continuationsMax);
       const end = next.findIndex((line) => line.machine !== machine || line.atNs !== atNs);
       return next.slice(0, end < 0 ? next.length : end).map((line) => line.text);
     };
     const entry = parseLogLine(text, fields, following);
-    const record = { machine, atMs: atNs / nsPerMs, text, ...entry.fields };
+    const record = { machine, ...(process !== undefined && { process }), atMs: atNs / nsPerMs, text, ...entry.fields };
     return (this.entries[at] = { ...entry, record });
   }
 }

@@ -10,6 +10,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Clock, DiskErrorCode, Token } from '../../core/ports.ts';
+import type { ProcessTarget } from '../faults/fault.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../trace/kinds.ts';
 import {
   type CrashOutcome,
@@ -52,10 +53,11 @@ export abstract class VirtualMachine implements Endpoint {
   booting = false;
   /** Whether the process is paused. */
   paused = false;
-  /** Its process has received SIGTERM and has not exited yet. */
-  isTerminating = false;
-  /** Its process has exited for good, so the recovery phase does not restart it. */
-  isFinished = false;
+  /**
+   * See `Runtime.firesTimersFirst`.
+   * @internal
+   */
+  firesTimersFirst = false;
   /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;
@@ -64,6 +66,7 @@ export abstract class VirtualMachine implements Endpoint {
   private readonly backlog: Deferred[] = [];
   private readonly callbacks = new Map<Token, (error: DiskErrorCode | null, cause: number) => void>();
   private lastToken: Token = 0;
+  private processCount = 0;
   private programStream: RandomStream | null = null;
 
   /** @internal */
@@ -127,6 +130,52 @@ export abstract class VirtualMachine implements Endpoint {
     return this.isUp;
   }
 
+  /** Whether a process has received SIGTERM and has not exited yet. */
+  get isTerminating(): boolean {
+    return false;
+  }
+
+  /** Whether its processes have exited for good, so that the recovery phase does not restart them. */
+  get isFinished(): boolean {
+    return false;
+  }
+
+  /** Whether `scheduleBoot` would start a process. */
+  get canStart(): boolean {
+    return !this.isUp && !this.booting;
+  }
+
+  /** The names by which a fault can target one of its processes. */
+  get processNames(): readonly string[] {
+    return [];
+  }
+
+  /** The versions that its processes can be upgraded to. */
+  get versions(): readonly string[] {
+    return [];
+  }
+
+  /**
+   * Returns the process with this name, or without a name the whole machine.
+   * @internal
+   */
+  target(_process?: string): ProcessTarget {
+    return this;
+  }
+
+  /** Restarts its processes with one of `versions`. */
+  upgrade?(version: string, cause: number): void;
+
+  /** Receives a datagram that `ProcessHost.send` sent. `cause` is the trace event of its delivery. */
+  onDatagram?(message: unknown, from: number, cause: number): void;
+
+  /** @internal */
+  allocatePid(): number {
+    // Numbers stay below Linux's limit of 2^22 for any realistic number of starts.
+    const count = this.processCount++;
+    return 1000 * this.number + (count % 1000) + 500_000 * Math.floor(count / 1000);
+  }
+
   /** Discards the in-memory state of a process that has ended. */
   protected abstract discardProcess(): void;
 
@@ -178,7 +227,6 @@ export abstract class VirtualMachine implements Endpoint {
     for (const listener of this.endListeners.splice(0)) listener(lostPower);
     this.discardProcess();
     this.callbacks.clear();
-    this.isTerminating = false;
     this.booting = false;
     this.paused = false;
     this.incarnation++;
@@ -192,11 +240,13 @@ export abstract class VirtualMachine implements Endpoint {
     this.sharedWorld.trace.add(Kind.pause, this.number, cause);
   }
 
-  /** Resumes a paused process, which then handles its queued events in order. */
+  /** Resumes a paused process, which then handles its queued events. */
   resume(cause: number): void {
     this.paused = false;
     const { scheduler, trace } = this.sharedWorld;
     trace.add(Kind.resume, this.number, cause);
+    const rank = ({ kind }: Deferred): number => (kind === WorldEvent.machineTimer ? 0 : 1);
+    if (this.firesTimersFirst) this.backlog.sort((one, other) => rank(one) - rank(other));
     for (const { kind, a, b, payload } of this.backlog.splice(0)) {
       scheduler.schedule(scheduler.nowNs, kind, this.number, a, b, payload);
     }

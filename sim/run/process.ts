@@ -3,17 +3,17 @@
  * `ProcessHost`, which is the process's view of its machine, and it has no fault model of its own:
  *
  *     power loss, SIGKILL   the host ends, and none of its callbacks runs again
+ *     SIGTERM               `onTerminate` is called, and SIGKILL follows after a grace period
  *     pause                 its callbacks wait, in order
  *     clock faults          `nowNs`, `wallNs` and timers follow the machine's clock
  *     disk, network         the calls behave as the machine's disk and links do
  *
  * No virtual time passes inside a callback.
  */
-import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { DiskErrorCode, LogLevel, Token } from '../../core/ports.ts';
 import { UsageError } from '../base/input.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
-import { Kind, logLevelNames, roleNames } from '../trace/kinds.ts';
+import { Kind, logLevelNames, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';
 import type { Property } from '../trace/violation.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
@@ -43,6 +43,11 @@ import { type World, WorldEvent } from './world.ts';
 export interface Runtime<Running extends Process = Process> {
   /** The runtime's name, such as `node`. */
   readonly name: string;
+  /**
+   * Whether the timers that became due during a pause fire before the other waiting events, as in an event
+   * loop whose poll was interrupted. By default all events keep the order of their arrival.
+   */
+  readonly firesTimersFirst?: boolean;
   /** Starts a process. It is called at every boot, and nothing but the disk may carry state between calls. */
   start(host: ProcessHost): Running;
 }
@@ -56,8 +61,13 @@ export interface Process {
    * every request is refused.
    */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): unknown;
-  /** Handles SIGTERM. The process must then call `host.exit`. Without this method it exits at once. */
+  /**
+   * Handles SIGTERM. The process is killed unless it calls `host.exit` within its grace period. Without this
+   * method it exits at once.
+   */
   onTerminate?(): void;
+  /** Called just before the process is killed at the end of its grace period, to log what kept it alive. */
+  onGraceExpired?(): void;
 }
 
 /** A process's role in its cluster, for the timeline and the nemesis. */
@@ -72,13 +82,14 @@ export interface NodeStatus {
   readonly description?: string;
 }
 
-/** Whether a process that exited by itself is restarted, one second later. */
-export type RestartPolicy = 'on-failure' | 'always' | 'never';
+/** The exit codes of a process that these signals ended. */
+export const sigkillCode = 128 + 9;
+export const sigtermCode = 128 + 15;
 
 /** Violated by a process that fails. */
 export const noFailure: Property = {
   id: 'process/no-failure',
-  guarantee: 'No process throws an uncaught error, exits with an error without a fault, or ignores SIGTERM.',
+  guarantee: 'No process throws an uncaught error, or exits with an error without a fault.',
 };
 
 /**
@@ -117,6 +128,19 @@ const timersAtOnceMax = 100_000;
 const framesShown = 4;
 const initialStatus: NodeStatus = { role: 'follower' };
 
+/** What distinguishes a process from the others of its machine. */
+interface ProcessIdentity {
+  readonly name?: string | undefined;
+  readonly incarnation?: number;
+}
+
+/** An event that waits for a paused process. */
+interface PausedEvent {
+  readonly cause: number;
+  readonly callback: () => unknown;
+  readonly isTimer: boolean;
+}
+
 /** One process's access to its machine, from its start to its end. */
 export class ProcessHost {
   /** The state that all machines of the run share. */
@@ -125,6 +149,10 @@ export class ProcessHost {
   readonly machine: VirtualMachine;
   /** The machine's host name. */
   readonly name: string;
+  /** The process's name. Undefined if it is its machine's only process. */
+  readonly processName: string | undefined;
+  /** The process id. No other process of the run has the same. */
+  readonly pid: number;
   /** Its sockets. Resolve host names with `world.dns`. */
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
@@ -133,6 +161,16 @@ export class ProcessHost {
   status = initialStatus;
   /** Whether the process has exited, crashed or been killed. */
   hasEnded = false;
+  /** Whether this process alone is paused. `machine.paused` tells whether all of them are. */
+  isPaused = false;
+  /**
+   * When it was sent SIGTERM, in true time.
+   * @internal
+   */
+  terminatedAtNs: number | null = null;
+  private readonly identity: ProcessIdentity;
+  private readonly endListeners: ((lostPower: boolean) => void)[] = [];
+  private readonly backlog: PausedEvent[] = [];
   private readonly onExit: (code: number) => void;
   private timersAtOnce = { atNs: 0, count: 0 };
 
@@ -140,12 +178,15 @@ export class ProcessHost {
    * Runtimes are given a host. A service creates one only to run a second process on a machine.
    * @internal
    */
-  constructor(world: World, machine: VirtualMachine, onExit: (code: number) => void) {
+  constructor(world: World, machine: VirtualMachine, onExit: (code: number) => void, identity: ProcessIdentity = {}) {
     this.world = world;
     this.machine = machine;
     this.name = world.nameOf(machine.number);
     this.onExit = onExit;
-    this.onEnd(() => (this.hasEnded = true));
+    this.identity = { incarnation: machine.incarnation, ...identity };
+    this.processName = identity.name;
+    this.pid = machine.allocatePid();
+    machine.endListeners.push(this.end);
     this.tcp = new TcpSockets(tcpOf(world), this);
     this.files = new FileSystem(this);
   }
@@ -153,6 +194,17 @@ export class ProcessHost {
   /** The machine's random stream. It continues across restarts. */
   get random(): RandomStream {
     return this.machine.programRandom;
+  }
+
+  /** Returns a new random stream that depends only on the seed, the process's name and which start this is. */
+  forkRandom(): RandomStream {
+    const { name, incarnation } = this.identity;
+    return this.random.fork(name === undefined ? `${incarnation}` : `${incarnation}/${name}`);
+  }
+
+  /** Whether it was sent SIGTERM. */
+  get isTerminating(): boolean {
+    return this.terminatedAtNs !== null;
   }
 
   /** Monotonic time on the machine's clock. */
@@ -173,10 +225,11 @@ export class ProcessHost {
       throw new ProgramError(
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
-    this.machine.clock.armTimer(
-      this.token(() => callback()),
-      Math.round(delayNs),
-    );
+    const fire = (_: unknown, cause: number): void => {
+      if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
+      else this.enter(cause, callback);
+    };
+    this.machine.clock.armTimer(this.machine.registerCallback(fire), Math.round(delayNs));
   }
 
   /** Calls back in an event of its own, after a delay in true time. */
@@ -196,18 +249,14 @@ export class ProcessHost {
     const { world, machine } = this;
     const [target = 0, ...others] = typeof to === 'string' ? world.dns.resolve(to) : [to];
     const receiver = world.endpoints[target];
-    if (!(receiver instanceof ProcessMachine) || others.length > 0)
+    if (!(receiver instanceof VirtualMachine) || receiver.onDatagram === undefined || others.length > 0)
       throw new ProgramError(
         `send: expected the name or number of a single machine that can receive datagrams, got ${to}`,
       );
     const payload = copyData(message);
     sendMessage(world, machine, receiver, payload, description, (event) => {
       // A copy for each delivery, because the same datagram may arrive twice.
-      receiver.host?.enter(
-        event,
-        () => receiver.process?.onMessage?.(copyData(payload), machine.number),
-        'onMessage',
-      );
+      receiver.onDatagram?.(copyData(payload), machine.number, event);
     });
   }
 
@@ -219,7 +268,7 @@ export class ProcessHost {
     const { trace, logs } = this.world;
     const { number, cause } = this.machine;
     const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
-    logs.add({ machine: this.name, atNs: trace.nowNs, event, text, fields });
+    logs.add({ machine: this.name, process: this.processName, atNs: trace.nowNs, event, text, fields });
   }
 
   /**
@@ -252,11 +301,58 @@ export class ProcessHost {
 
   /** Calls back once when the process ends, for any reason. */
   onEnd(callback: (lostPower: boolean) => void): void {
-    this.machine.endListeners.push(callback);
+    this.endListeners.push(callback);
   }
 
-  /** Reports an uncaught error as a violation, with the user's line. */
+  /**
+   * Releases what the process holds. None of its callbacks runs afterwards.
+   * @internal
+   */
+  readonly end = (lostPower: boolean): void => {
+    const { endListeners } = this.machine;
+    if (endListeners.includes(this.end)) endListeners.splice(endListeners.indexOf(this.end), 1);
+    this.hasEnded = true;
+    this.backlog.length = 0;
+    for (const listener of this.endListeners.splice(0)) listener(lostPower);
+  };
+
+  /**
+   * SIGSTOP for this process alone.
+   * @internal
+   */
+  pause(cause: number): void {
+    this.isPaused = true;
+    this.record('paused', cause);
+  }
+
+  /**
+   * SIGCONT.
+   * @internal
+   */
+  resume(cause: number): void {
+    this.isPaused = false;
+    this.record('resumed', cause);
+    const waiting = this.backlog.splice(0);
+    if (this.machine.firesTimersFirst) waiting.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
+    for (const event of waiting) this.post(event.callback, 0, event.cause);
+  }
+
+  /**
+   * Traces a change that concerns this process but not its whole machine. Returns the event's id.
+   * @internal
+   */
+  record(change: (typeof processChangeNames)[number], cause: number, code = 0): number {
+    const { trace } = this.world;
+    const name = trace.string(this.processName ?? 'main');
+    return trace.add(Kind.process, this.machine.number, cause, name, processChangeNames.indexOf(change), code);
+  }
+
+  /**
+   * Reports an uncaught error as a violation, with the user's line. After SIGTERM the error is only logged:
+   * the process was going to end anyway, and a supervisor ignores how.
+   */
   reportUncaught({ name, message, stack }: Pick<Error, 'name' | 'message' | 'stack'>): void {
+    if (this.isTerminating) return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
     const { cause } = this.machine;
     this.world.report(
       noFailure,
@@ -279,6 +375,7 @@ export class ProcessHost {
    */
   enter(cause: number, callback: () => unknown, name = 'a callback'): void {
     if (this.hasEnded) return;
+    if (this.isPaused) return void this.backlog.push({ cause, callback, isTimer: false });
     this.machine.cause = cause;
     try {
       if (discardPromise(watched('callback', callback)))
@@ -298,88 +395,4 @@ export function discardPromise(value: unknown): boolean {
   if (typeof promise?.then !== 'function') return false;
   promise.then(undefined, () => undefined);
   return true;
-}
-
-/** A machine that runs one process of a runtime, and restarts it according to a policy. */
-export class ProcessMachine<Running extends Process = Process> extends VirtualMachine {
-  /** Null while the machine is down. */
-  host: ProcessHost | null = null;
-  /** Null while the machine is down, and until `Runtime.start` returns. */
-  process: Running | null = null;
-  private readonly runtime: Runtime<Running>;
-  private readonly restart: RestartPolicy;
-
-  /** @internal */
-  constructor(
-    world: World,
-    number: number,
-    runtime: Runtime<Running>,
-    restart: RestartPolicy = 'on-failure',
-  ) {
-    super(world, number, null);
-    this.runtime = runtime;
-    this.restart = restart;
-    world.declare(noFailure);
-  }
-
-  get isUp(): boolean {
-    return this.host !== null;
-  }
-
-  /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */
-  override get acceptsSignals(): boolean {
-    return this.isUp || this.booting;
-  }
-
-  boot(incarnation: number): void {
-    if (incarnation !== this.incarnation) return;
-    // A stalled disk cannot be read, so the machine keeps trying.
-    if (this.disk.stalled) return this.scheduleBoot();
-    this.booting = false;
-    this.isFinished = false;
-    const host = new ProcessHost(this.sharedWorld, this, (code) => this.exited(code));
-    this.host = host;
-    host.enter(
-      this.sharedWorld.trace.add(Kind.boot, this.number, -1, incarnation),
-      () => {
-        const process = this.runtime.start(host);
-        if (!host.hasEnded) this.process = process;
-        return process;
-      },
-      'start',
-    );
-  }
-
-  terminate(cause: number): void {
-    const { host, process } = this;
-    this.isTerminating = true;
-    this.cause = cause;
-    if (process?.onTerminate === undefined) return this.exited(0);
-    if (this.paused) this.resume(cause);
-    host?.post(() => process.onTerminate?.());
-  }
-
-  /** Ends the process for good, without an event in the trace. */
-  shutDown(): void {
-    this.end();
-    this.isFinished = true;
-  }
-
-  private exited(code: number): void {
-    const { sharedWorld: world, isTerminating, number } = this;
-    const { trace } = world;
-    this.end();
-    world.exits.push({ machine: world.nameOf(number), atMs: trace.nowNs / nsPerMs, code });
-    if (code === 0) trace.add(Kind.stopped, number, this.cause);
-    else trace.add(Kind.failed, number, this.cause, trace.string(`exit code ${code}`));
-    // After SIGTERM it is the nemesis, or the recovery phase, that restarts it.
-    if (isTerminating) return;
-    this.isFinished = this.restart === 'never' || (this.restart === 'on-failure' && code === 0);
-    if (!this.isFinished) this.scheduleBoot(nsPerSecond);
-  }
-
-  protected discardProcess(): void {
-    this.host = null;
-    this.process = null;
-  }
 }

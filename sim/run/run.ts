@@ -37,7 +37,7 @@ import { layoutOf, type ServiceGroup } from './layout.ts';
 import { VirtualMachine } from './machine.ts';
 import { countOperations } from './operation_kinds.ts';
 import { limitOperations } from './partial_workload.ts';
-import { ProcessMachine } from './process.ts';
+import { graceMsMax, ProcessMachine } from './process_machine.ts';
 import {
   checkFinalState,
   checkModel,
@@ -90,7 +90,7 @@ export function worldSeedOf({ scenario, seed }: RunRequest): string {
 /** Shorter than the grace period after a violation, so that no slice runs past an early end. */
 const sliceNs = 250 * nsPerMs;
 const defaultRecoveryMs = 5000;
-/** How long the recovery phase waits for a boot or a graceful shutdown that is still in progress. */
+/** How long the recovery phase waits for a boot that is still in progress. */
 const settleTimeoutNs = 60_000 * nsPerMs;
 
 const notIdle: Property = {
@@ -160,8 +160,12 @@ export class Run {
         injector,
         parameters: request,
         reload: () => reload?.().machines[group.name],
-        spawn: (runtime, restart) =>
-          group.machines.map((number) => new ProcessMachine(world, number, runtime, restart)),
+        spawn: (runtime, options) =>
+          group.machines.map((number) => {
+            const known = world.endpoints[number];
+            const machine = known instanceof ProcessMachine ? known : new ProcessMachine(world, number);
+            return machine.install(runtime, options);
+          }),
       });
       if (
         typeof instance !== 'object' ||
@@ -383,25 +387,27 @@ export class Run {
       instance.heal === undefined ? [] : machines,
     );
     const machines = this.machines.filter(({ number }) => !selfHealing.includes(number));
-    const restart = ({ number: member, isUp, booting, incarnation, isFinished }: VirtualMachine): void => {
-      if (!isUp && !booting && incarnation > 0 && !isFinished)
+    const restart = ({ number: member, canStart, incarnation, isFinished }: VirtualMachine): void => {
+      if (canStart && incarnation > 0 && !isFinished)
         injector.applyUnrecorded({ kind: 'restart', member });
     };
     injector.restore();
     for (const machine of machines) {
       injector.restoreMachine(machine.number);
       if (machine.paused) injector.applyUnrecorded({ kind: 'resume', member: machine.number });
+      for (const process of machine.processNames)
+        if (machine.target(process).paused)
+          injector.applyUnrecorded({ kind: 'resume', member: machine.number, process });
       restart(machine);
     }
     for (const { instance } of services) instance.heal?.();
-    // A process that is still handling SIGTERM can only be restarted once it has exited.
-    this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating));
-    machines.forEach(restart);
+    // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
+    this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
     awaitRetransmissions(this.world);
   }
 
-  private waitFor(condition: () => boolean): void {
-    if (!condition()) this.world.run(this.nowNs + settleTimeoutNs, condition);
+  private waitFor(condition: () => boolean, timeoutNs = settleTimeoutNs): void {
+    if (!condition()) this.world.run(this.nowNs + timeoutNs, condition);
   }
 
   // --- checks
@@ -561,6 +567,7 @@ export class Run {
       input: this.input?.copy(),
       notes: world.notes,
       exits: world.exits,
+      shutdowns: world.shutdowns,
       clients: options.clients,
       logs: (topic) => world.logs.find(topic),
       file: (machine, path) => readFile(world, machine, path),

@@ -14,6 +14,7 @@ import type { InputArbitrary } from './input.ts';
 import type { ClientNote, LogRecord } from './logs.ts';
 import type { AnyService, Service } from './service.ts';
 import type { WorkloadProgram } from './workload_program.ts';
+import type { ProcessExit, Shutdown } from './world.ts';
 
 /** Services by host name. */
 export type Machines = Readonly<Record<string, AnyService>>;
@@ -213,8 +214,10 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
   readonly logs: (topic?: string) => LogRecord[];
   /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */
   readonly file: (machine: string, path: string) => string | null;
-  /** The processes that exited, by themselves or after SIGTERM. */
-  readonly exits: readonly { readonly machine: string; readonly atMs: number; readonly code: number }[];
+  /** The processes that exited by themselves. */
+  readonly exits: readonly ProcessExit[];
+  /** The processes that ended after SIGTERM. No way of ending is a violation unless a property says so. */
+  readonly shutdowns: readonly Shutdown[];
   /** Counts of operations, messages, crashes and elections. */
   readonly summary: RunSummary;
 }

@@ -22,7 +22,8 @@ import type { CallRules, Script } from '../world/script.ts';
 import type { ClientPool } from './clients.ts';
 import type { FaultHooks, FaultInjector } from './fault_injector.ts';
 import type { Finding } from './findings.ts';
-import type { Process, ProcessMachine, RestartPolicy, Runtime } from './process.ts';
+import type { Process, Runtime } from './process.ts';
+import type { SpawnedProcess, SpawnOptions } from './process_machine.ts';
 import type { MachineGroup, World } from './world.ts';
 
 /**
@@ -66,6 +67,8 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
   readonly clientRules?: CallRules;
   /** The options that it was made from, for deriving a variant. The runner ignores them. */
   readonly options?: unknown;
+  /** The services that it combines, if `processes` or `versions` created it. */
+  readonly parts?: Readonly<Record<string, AnyService>>;
   /** Creates the machines of one run, usually with `context.spawn`. */
   create(context: ServiceContext): ServiceInstance<State, Client, Verbs>;
 }
@@ -109,11 +112,11 @@ export interface ServiceContext extends MachineGroup {
    * @internal
    */
   readonly reload?: () => AnyService | undefined;
-  /** Creates all machines of the group, each running one process. The default policy is `on-failure`. */
+  /** Puts a process on each machine of the group. Call it again, with a `process` name, to add another. */
   readonly spawn: <Running extends Process>(
     runtime: Runtime<Running>,
-    restart?: RestartPolicy,
-  ) => ProcessMachine<Running>[];
+    options?: SpawnOptions,
+  ) => SpawnedProcess<Running>[];
 }
 
 /** A safety property that is checked after every event. */

@@ -74,6 +74,26 @@ export interface MachineGroup {
   readonly providesClients: boolean;
 }
 
+/** A process that exited by itself. */
+export interface ProcessExit {
+  /** The machine's name. */
+  readonly machine: string;
+  /** The process's name, if the machine has several. */
+  readonly process?: string;
+  /** True virtual time. */
+  readonly atMs: number;
+  /** The exit code. As in a shell, 128 + N means that signal N ended the process. */
+  readonly code: number;
+}
+
+/** A process that ended after SIGTERM. */
+export interface Shutdown extends ProcessExit {
+  /** The time from SIGTERM to the end. */
+  readonly durationMs: number;
+  /** Whether it outlived its grace period. */
+  readonly wasKilled: boolean;
+}
+
 /**
  * The workload continues this long after an invariant is violated, so that the history shows the
  * consequences.
@@ -118,7 +138,9 @@ export class World implements Topology {
   /** @internal */
   readonly notes: ClientNote[] = [];
   /** @internal */
-  readonly exits: { readonly machine: string; readonly atMs: number; readonly code: number }[] = [];
+  readonly exits: ProcessExit[] = [];
+  /** @internal */
+  readonly shutdowns: Shutdown[] = [];
   /** @internal */
   readonly reachedGoals = new Set<string>();
   /**

@@ -93,7 +93,12 @@ export const kindSchemas = [
   schema('watched', 'none', ['watch', 'revision', 'count', 'text']),
   // The process exited cleanly, for example after SIGTERM. No disk writes were lost.
   schema('stopped', 'input', []),
+  // One of a machine's several processes changed. `text` is its name, `change` is an index into
+  // `processChangeNames`, and `code` is an exit code.
+  schema('process', 'input', ['text', 'change', 'code']),
 ] as const;
+
+export const processChangeNames = ['started', 'exited', 'killed', 'paused', 'resumed'] as const;
 
 /** One element of `events` in the JSON of a `watched` event. A delete has no `value`. */
 export interface WatchedChange {

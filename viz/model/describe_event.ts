@@ -8,6 +8,7 @@ import {
   Kind,
   kindSchemas,
   logLevelNames,
+  processChangeNames,
   roleNames,
   textArguments,
 } from '../../sim/trace/kinds.ts';
@@ -44,6 +45,16 @@ export function describeTraceEvent(model: RunModel, event: number): string {
       return t`${lane} resumes`;
     case Kind.stopped:
       return t`${lane} shuts down cleanly`;
+    case Kind.process: {
+      const name = `${lane}/${trace.text(event, 0)}`;
+      return {
+        started: t`${name} starts`,
+        exited: t`${name} exits with code ${arg(2)}`,
+        killed: t`${name} is killed`,
+        paused: t`${name} is paused`,
+        resumed: t`${name} resumes`,
+      }[processChangeNames[arg(1)] ?? 'started'];
+    }
     case Kind.failed:
       return t`${lane} failed: ${trace.text(event, 0)}`;
     default:

@@ -33,7 +33,7 @@ export {
   type InputsOf,
 } from '../../faults/fields.ts';
 export type { ScheduledFault, FaultAction } from '../../faults/schedule.ts';
-export { type GroupView, type Nemesis, usualDisk, type RandomFault } from '../../faults/nemesis.ts';
+export { type GroupView, type Nemesis, usualDisk, type RandomFault, type RollingUpgradeOptions } from '../../faults/nemesis.ts';
 export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../../faults/network.ts';
 export {
   type RequestResult,
@@ -50,7 +50,9 @@ export { ProgramError } from '../../run/datagrams.ts';
 export type { FaultHooks } from '../../run/fault_injector.ts';
 export { type Finding, none, unique } from '../../run/findings.ts';
 export type { ClientNote, LogRecord } from '../../run/logs.ts';
-export type { NodeStatus, Process, ProcessMachine, RestartPolicy, Runtime } from '../../run/process.ts';
+export type { NodeStatus, Process, Runtime } from '../../run/process.ts';
+export type { RestartPolicy, SpawnedProcess, SpawnOptions } from '../../run/process_machine.ts';
+export { type CombinedService, type Parts, processes, type ProcessesOptions, versions, type VersionsOptions } from '../../run/deployment.ts';
 export { VirtualMachine } from '../../run/machine.ts';
 export { ProcessHost, withoutWatchdog } from '../../run/process.ts';
 export type {
@@ -75,7 +77,7 @@ export type {
   ServiceInstance,
 } from '../../run/service.ts';
 export type { WorkloadProgram } from '../../run/workload_program.ts';
-export type { MachineGroup, World } from '../../run/world.ts';
+export type { MachineGroup, ProcessExit, Shutdown, World } from '../../run/world.ts';
 export {
   callback,
   type CallbackOptions,

@@ -53,6 +53,7 @@ const serviceShape = {
     .partial()
     .optional(),
   options: z.unknown().optional(),
+  parts: z.unknown().optional(),
   create: plainFunction,
 } satisfies ShapeOf<Service>;
 

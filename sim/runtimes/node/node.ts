@@ -14,7 +14,8 @@ import * as z from 'zod';
 import { machinesMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import { userFrames } from '../../run/location.ts';
-import { fullySimulated, ProcessHost, type RestartPolicy } from '../../run/process.ts';
+import { fullySimulated, ProcessHost } from '../../run/process.ts';
+import { graceMsMax, type RestartPolicy } from '../../run/process_machine.ts';
 import type { AnyService, Service } from '../../run/service.ts';
 import { sessionOf } from './session.ts';
 import { NodeRuntime } from './supervisor.ts';
@@ -34,6 +35,8 @@ export interface NodeOptions {
   readonly files?: Readonly<Record<string, string>>;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
+  /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
+  readonly graceMs?: number;
   /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
   readonly mayFail?: boolean;
   /**
@@ -60,6 +63,7 @@ const optionsSchema = z
     args: strings,
     files: stringsByName,
     restart: z.enum(['on-failure', 'always', 'never']),
+    graceMs: wholeNumber(0, graceMsMax),
     mayFail: z.boolean(),
     absent: strings,
   })
@@ -84,6 +88,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     env = {},
     files = {},
     restart,
+    graceMs,
     mayFail = false,
     absent = [],
   } = checkInput(optionsSchema, options, `node('${program}')`);
@@ -99,7 +104,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       session.compile(file);
       world.declare(fullySimulated);
       const runtime = new NodeRuntime(context, { program: file, args, env }, mayFail);
-      for (const machine of context.spawn(runtime, restart))
+      for (const { machine } of context.spawn(runtime, { restart, graceMs }))
         writeFiles(new ProcessHost(world, machine, () => undefined), files);
       return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };
     },

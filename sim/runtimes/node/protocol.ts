@@ -35,19 +35,19 @@ export interface ProcessSpec {
   readonly session: number;
   readonly name: string;
   readonly machine: number;
-  readonly incarnation: number;
+  readonly pid: number;
   readonly randomPath: string;
   readonly executable: Executable;
 }
 
 /**
- * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the SIGKILL that follows
+ * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the end of
  * SIGTERM's grace period.
  */
 export type TurnEvent =
   | readonly ['start', ProcessSpec]
   | readonly ['callback', number, ...unknown[]]
-  | readonly ['terminate' | 'killAfterGrace'];
+  | readonly ['terminate' | 'graceExpired'];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {

@@ -34,18 +34,14 @@ export class RemoteProcess implements WorldCalls {
    * make.
    */
   start(executable: Executable, calls: object): void {
-    const {
-      name,
-      random,
-      machine: { number: machine, incarnation },
-    } = this.host;
+    const { name, pid, machine } = this.host;
     this.calls = calls;
     this.turn('start', {
       session: this.session.id,
       name,
-      machine,
-      incarnation,
-      randomPath: `${random.path}/${incarnation}`,
+      machine: machine.number,
+      pid,
+      randomPath: this.host.forkRandom().path,
       executable,
     });
   }

@@ -20,8 +20,6 @@ import type { Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
-/** The grace period between SIGTERM and SIGKILL. */
-const graceNs = 8 * nsPerSecond;
 /**
  * A process that starts more than this long after all faults were healed counts as unaffected by them. Its
  * exit with an error code is then a violation.
@@ -38,6 +36,8 @@ type RuntimeContext = Pick<ServiceContext, 'world' | 'injector'>;
 /** The runtime of one `node()` service or workload in one run. */
 export class NodeRuntime implements Runtime {
   readonly name = 'node';
+  /** SIGSTOP makes epoll_wait fail with EINTR (signal(7)), and libuv runs the due timers before it polls again. */
+  readonly firesTimersFirst = true;
   private readonly context: RuntimeContext;
   private readonly executable: Executable;
   private readonly mayFail: boolean;
@@ -69,7 +69,8 @@ export class NodeRuntime implements Runtime {
     const supervisor: Supervisor = {
       exit: (code, thrown) => {
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
-        if (!this.mayFail) reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
+        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
+        if (!this.mayFail && !host.isTerminating) reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
         host.exit(code);
       },
       unreachable: (name, port, ...rest) => {
@@ -77,14 +78,12 @@ export class NodeRuntime implements Runtime {
         if (!this.attempts.has(address))
           this.attempts.set(address, [host.machine.number, name, port, ...rest]);
       },
-      outlivedGrace: (handles) => this.reportKill(host, handles),
+      outlivedGrace: (handles) => logKill(host, handles),
     };
     process.start(this.executable, { ...calls, ...supervisor, ...createCalls?.(process) });
     return {
-      onTerminate() {
-        host.post(() => process.turn('killAfterGrace'), graceNs);
-        process.turn('terminate');
-      },
+      onTerminate: () => process.turn('terminate'),
+      onGraceExpired: () => process.turn('graceExpired'),
     };
   }
 
@@ -164,24 +163,13 @@ export class NodeRuntime implements Runtime {
     const { injector, world } = this.context;
     return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isAnnotation(entry));
   }
+}
 
-  private reportKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {
-    const names = handles.map(({ what, location }) =>
-      location === undefined ? what : `${what} (${location.file}:${location.line})`,
-    );
-    const fields = { machine: host.name, seconds: graceNs / nsPerSecond, handles: [...new Set(names)] };
-    host.log(`SIGKILL ${JSON.stringify({ handles: fields.handles })}`, { level: 'warning' });
-    // Report a violation only if nothing but timers kept the process alive. A process that waits on a socket
-    // may legitimately be waiting for a fault to end.
-    if (this.mayFail || handles.some(({ what }) => what !== 'timer')) return;
-    const location = handles.find((handle) => handle.location !== undefined)?.location;
-    const message = msg(
-      'node/ignored-sigterm',
-      '{machine} was killed {seconds} s after SIGTERM: its {handles} kept it alive',
-      fields,
-    );
-    host.world.report(noFailure, message, location && { location });
-  }
+function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {
+  const names = handles.map(({ what, location }) =>
+    location === undefined ? what : `${what} (${location.file}:${location.line})`,
+  );
+  host.log(`SIGKILL ${JSON.stringify({ handles: [...new Set(names)] })}`, { level: 'warning' });
 }
 
 function reportExit(

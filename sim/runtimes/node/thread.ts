@@ -108,14 +108,13 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
     }
     case 'terminate':
       return signal(process, 'SIGTERM');
-    case 'killAfterGrace':
-      process.system.send.outlivedGrace(
+    case 'graceExpired':
+      return process.system.send.outlivedGrace(
         [...process.activeHandles].map(({ what, createdAt: made }) => ({
           what,
           ...(made && locationOf(made)),
         })),
       );
-      return signal(process, 'SIGKILL');
   }
 }
 

@@ -174,7 +174,7 @@ export function httpStub<State = undefined>(
         return {};
       };
       // Boot now, so that the order of `machines` does not matter to a program that calls the stub at once.
-      for (const machine of spawn({ name: 'httpStub', start })) machine.scheduleBoot(0);
+      for (const { machine } of spawn({ name: 'httpStub', start })) machine.scheduleBoot(0);
       return {
         get state() {
           return { requests: [...stub.requests], state: stub.state };
