@@ -176,9 +176,19 @@ function resolveNames(
  * that were already down stay down, so that a program that had finished does not run again.
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
-  const running = machines.filter((each) => nemesis.isUp(each));
-  for (const machine of running) nemesis[how](machine);
-  return () => running.forEach((machine) => nemesis.restart(machine));
+  const running = machines
+    .map((machine) => [machine, how === 'crash' ? undefined : drawProcess(nemesis, machine)] as const)
+    .filter((target) => nemesis.isUp(...target));
+  for (const [machine, process] of running)
+    if (how === 'crash') nemesis.crash(machine);
+    else nemesis[how](machine, process);
+  return () => running.forEach((target) => nemesis.restart(...target));
+}
+
+/** Picks one of a machine's several processes, or undefined for the whole machine. */
+function drawProcess(nemesis: Nemesis, machine: number): string | undefined {
+  const names = nemesis.processes(machine);
+  return names.length > 1 && nemesis.random.chance(2, 3) ? nemesis.random.pick(names) : undefined;
 }
 
 /**
@@ -231,8 +241,9 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'pause',
     start(nemesis, victim) {
-      nemesis.pause(victim);
-      return () => nemesis.resume(victim);
+      const process = drawProcess(nemesis, victim);
+      nemesis.pause(victim, process);
+      return () => nemesis.resume(victim, process);
     },
   },
   { family: 'partition', appliesTo: hasLinks, start: (nemesis, victim) => separate(nemesis, [victim]) },

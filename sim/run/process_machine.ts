@@ -315,7 +315,7 @@ class Unit implements ProcessTarget {
     this.startsAfterExit = false;
     machine.cause = cause;
     if (host === null) {
-      if (this.end()) this.recordLastEnd(cause, null);
+      if (this.end()) this.recordLastEnd(cause, 'SIGTERM');
       return;
     }
     if (host.isTerminating) return;
@@ -357,8 +357,8 @@ class Unit implements ProcessTarget {
     else world.shutdowns.push({ ...exit, durationMs: (nowNs - terminatedAtNs) / nsPerMs, wasKilled });
     const wasLast = this.end();
     if (machine.isShared) host.record(wasKilled ? 'killed' : 'exited', machine.cause, code);
-    const isClean = code === 0 || (isTerminating && code === sigtermCode);
-    if (wasLast) this.recordLastEnd(machine.cause, isClean ? null : wasKilled ? 'killed' : `exit code ${code}`);
+    const signal = wasKilled ? 'killed' : isTerminating && code === sigtermCode ? 'SIGTERM' : null;
+    if (wasLast) this.recordLastEnd(machine.cause, signal ?? (code === 0 ? null : `exit code ${code}`));
     if (startsAfterExit) this.scheduleBoot();
     if (isTerminating) return;
     const { restart = 'on-failure' } = running ?? {};

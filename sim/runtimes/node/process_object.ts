@@ -9,7 +9,9 @@ import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { msg } from '../../base/message.ts';
 import { builtinOf, defineBuiltin } from './builtins.ts';
+import { loopOf } from './event_loop.ts';
 import { fileError } from './fs.ts';
+import { instantiateBuiltin } from './internals.ts';
 import { Exit, type NodeProcess, notSimulatedStub } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 
@@ -33,7 +35,7 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
 export function populateProcessApi(process: NodeProcess, { program, args, env }: ProgramOptions): void {
   const { api, spec } = process;
-  const pid = 1000 * spec.machine + spec.incarnation;
+  const { pid } = spec;
   const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
   const exit = (code = api.exitCode): never => {
     process.exit(Number(code ?? 0));
@@ -47,6 +49,7 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
   };
   const fs = () => builtinOf(process, 'fs') as typeof NodeFs;
   let folder = '/app';
+  api.on('warning', (warning) => process.system.send.log('warning', String(warning)));
   Object.assign(
     api,
     { version, versions, release, features, config, nextTick, platform: 'linux', arch: 'x64', title: 'node' },
@@ -68,14 +71,14 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
       memoryUsage: Object.assign(() => ({ ...memory }), { rss: () => memory.rss }),
       cpuUsage: () => ({ user: 0, system: 0 }),
       resourceUsage: () => Object.fromEntries(Object.keys(thread.resourceUsage()).map((name) => [name, 0])),
-      getActiveResourcesInfo: () => [...process.activeHandles].map(({ what }) => what),
+      getActiveResourcesInfo: () => process.own(loopOf).resources,
       umask: () => 0o022,
       ...Object.fromEntries(['getuid', 'geteuid', 'getgid', 'getegid'].map((name) => [name, () => 1000])),
       setSourceMapsEnabled: () => undefined,
       getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
       loadEnvFile: (path = '.env') =>
         Object.assign(variables, parseEnv(fs().readFileSync(path, 'utf8')), { ...variables }),
-      emitWarning: (warning: string | Error) => process.system.send.log('warning', String(warning)),
+      emitWarning: (instantiateBuiltin('internal/process/warning', { process: api }) as NodeJS.Process).emitWarning,
       dlopen: notSimulatedStub(
         'process.dlopen',
         msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),

@@ -7,6 +7,7 @@ import { workerData } from 'node:worker_threads';
 import { UsageError } from '../../base/usage_error.ts';
 import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
+import { loopOf } from './event_loop.ts';
 import { Channel } from './channel.ts';
 import { compileModule, installGlobals, startProgram } from './modules.ts';
 import { installFs } from './fs.ts';
@@ -91,10 +92,12 @@ function compile(file: string): void {
  * calls that the process has not sent yet.
  */
 function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
-  const isIdle = (): boolean => process.activeHandles.size === 0 && !process.isOver;
+  const loop = process.own(loopOf);
+  const isIdle = (): boolean => (loop.updateHandle(), process.activeHandles.size === 0 && !process.isOver);
   yield { process, work };
   if (isIdle()) yield { process, work: () => process.api.emit('beforeExit', process.api.exitCode ?? 0) };
   if (isIdle()) yield { process, work: () => process.exitWhenIdle() };
+  loop.endTurn();
   return process.takeBatch();
 }
 

@@ -13,7 +13,7 @@ import { node } from '../../../sim/runtimes/node/node.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
-it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
+it.each(['files.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])('%s prints what it prints in the real Node', (name) => {
   const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
   const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
   expect(violations).toEqual([]);
@@ -186,22 +186,13 @@ describe('faults', () => {
     expect([lines, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
   });
 
-  it('SIGTERM reaches its handler, and a timer that keeps the process alive is reported', () => {
+  it('SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged', () => {
     const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
-    const { lines, violations } = simulated(
+    const { logs, violations } = simulated(
       files,
       between((nemesis) => nemesis.stop(1)),
     );
-    expect([lines[0], violations]).toEqual([
-      'bye',
-      [
-        expect.objectContaining({
-          id: 'process/no-failure',
-          messageId: 'node/ignored-sigterm',
-          location: { file: 'a.js', line: 2 },
-        }),
-      ],
-    ]);
+    expect([logs, violations]).toMatchObject([[{ text: 'bye' }, { handles: ['timer (a.js:2)'] }], []]);
   });
 });
 

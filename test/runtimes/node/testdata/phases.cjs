@@ -28,7 +28,7 @@ async function main() {
   setTimeout(() => { throw new Error('first'); }, 5);
   await new Promise((resolve) => setTimeout(function () { resolve(console.log('second', this._idleTimeout)); }, 5));
 
-  process.once('warning', ({ name }) => console.log(name));
+  process.removeAllListeners('warning').once('warning', ({ name }) => console.log(name));
   await sleep(2 ** 31);
   const timer = setInterval(() => console.log('never'), 100_000);
   console.log(process.getActiveResourcesInfo().includes('Timeout'), timer.hasRef());
