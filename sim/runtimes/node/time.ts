@@ -17,8 +17,6 @@ const wallMs = (): number => currentOrNone()?.wallMs ?? 0;
 const uptimeMs = (): number => currentOrNone()?.uptimeMs ?? 0;
 
 export function installTime(): void {
-  defineBuiltin('timers', () => ({ ...timerFunctions, promises: timerPromises }));
-  defineBuiltin('timers/promises', () => ({ ...timerPromises }));
   installTimers();
   installDate();
   installPerformance();
