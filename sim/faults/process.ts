@@ -172,6 +172,7 @@ const restart = fault('restart', processFields)({
 const pause = fault('pause', processFields)({
   does: 'pauses the process and queues its events. Its disk keeps working',
   findProblem,
+  waitsForTurn: true,
   apply(world, action, cause) {
     const target = targetOf(world, action);
     if (target.acceptsSignals && !target.paused) target.pause(cause);
@@ -194,6 +195,7 @@ const pause = fault('pause', processFields)({
 const resume = fault('resume', processFields)({
   does: 'resumes the process, which handles the queued events',
   findProblem,
+  waitsForTurn: true,
   apply(world, action, cause) {
     const target = targetOf(world, action);
     if (target.paused) target.resume(cause);
@@ -217,6 +219,7 @@ const resume = fault('resume', processFields)({
 const stop = fault('stop', processFields)({
   does: 'SIGTERM, and SIGKILL if the process outlives its grace period',
   findProblem,
+  waitsForTurn: true,
   permits: (world, action) => targetOf(world, action).acceptsSignals,
   apply: (world, action, cause) => targetOf(world, action).terminate(cause),
   describe: (action, nameOf) =>
@@ -267,6 +270,7 @@ const kill = fault('kill', processFields)({
 
 const upgrade = fault('upgrade', { ...processFields, version: z.string() })({
   does: 'installs another of the `versions` of a process, and restarts the process gracefully if it is running',
+  waitsForTurn: true,
   findProblem(world, action, nameOf) {
     const { versions } = targetOf(world, action);
     const fix = versions.length > 0 ? `use ${versions.join(', ')}` : 'declare its versions with versions()';

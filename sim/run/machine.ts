@@ -45,6 +45,11 @@ export abstract class VirtualMachine implements Endpoint {
   readonly disk: VirtualDisk;
   /** @internal */
   readonly clock: MachineClock;
+  /**
+   * Whether a fault may end its processes in the middle of a callback.
+   * @internal
+   */
+  readonly isInterruptible: boolean = false;
   /** Called once, when the running processes end. */
   readonly endListeners: ((lostPower: boolean) => void)[] = [];
   /** Incremented at each process start and each stop. */

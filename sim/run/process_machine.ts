@@ -16,6 +16,7 @@ import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
 import type { ProcessTarget } from '../faults/fault.ts';
 import { Kind } from '../trace/kinds.ts';
+import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
 import { type World, WorldEvent } from './world.ts';
@@ -63,6 +64,7 @@ interface Program extends SpawnOptions {
 
 /** A machine whose processes belong to runtimes. */
 export class ProcessMachine extends VirtualMachine {
+  override readonly isInterruptible = true;
   private readonly units: Unit[] = [];
 
   constructor(world: World, number: number) {
@@ -118,7 +120,11 @@ export class ProcessMachine extends VirtualMachine {
 
   override onDatagram(message: unknown, from: number, cause: number): void {
     const { host, process } = this.receiverFor('onMessage');
-    host?.enter(cause, () => process?.onMessage?.(message, from), 'onMessage');
+    const receive = (): unknown => {
+      host?.boundary('receive', from, typeNameOf(message));
+      return process?.onMessage?.(message, from);
+    };
+    host?.enter(cause, receive, 'onMessage');
   }
 
   // --- The machine as the target of a fault
@@ -286,6 +292,7 @@ class Unit implements ProcessTarget {
     host.enter(
       cause,
       () => {
+        host.boundary('boot');
         const process = installed.runtime.start(host);
         if (!host.hasEnded) this.process = process;
         return process;
