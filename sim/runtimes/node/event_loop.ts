@@ -23,8 +23,9 @@ import { instantiateBuiltin, requireInternal } from './internals.ts';
 import { type ActiveHandle, type Callback, captureStack, current, Exit, type NodeProcess } from './process.ts';
 import type { CallbackId } from './protocol.ts';
 
-/** The time from one loop iteration to the next while immediates are waiting. */
-const iterationNs = 50_000;
+/** The range of the time from one loop iteration to the next while immediates are waiting. */
+const iterationNsMin = 25_000;
+const iterationNsMax = 75_000;
 /** The longest time from the end of the entry module to the first iteration. */
 const startupNsMax = 2 * nsPerMs;
 /**
@@ -154,7 +155,7 @@ export class EventLoop implements ActiveHandle {
     // An immediate that is not referenced does not keep the loop spinning: it waits for the next event.
     if (!this.isCheckPosted && immediateInfo[this.isAfterCheck ? 1 : 0] !== 0) {
       this.isCheckPosted = true;
-      const delayNs = iterationNs + (this.isStarting ? random.below(startupNsMax) : 0);
+      const delayNs = random.between(iterationNsMin, this.isStarting ? startupNsMax : iterationNsMax);
       process.system.send.post(process.registerOnce(() => this.check()), delayNs);
     }
     this.isStarting = false;

@@ -50,11 +50,11 @@ it.runIf(process.platform === 'linux')('the real Node does the same after SIGSTO
 
 it('timers are usually less than a millisecond late, and sometimes several', () => {
   const { logs } = simulated({
-    'a.mjs': `import { setTimeout } from 'node:timers/promises';
-      const late = [];
+    'a.js': `const { setTimeout } = require('node:timers/promises'), late = [];
+      (async () => {
       for (let i = 0; i < 500; i++) { const start = Date.now(); await setTimeout(10); late.push(Date.now() - start - 10); }
       late.sort((a, b) => a - b);
-      console.log({ least: late[0], median: late[250], isSometimesLate: late[499] > 1 });`,
+      console.log({ least: late[0], median: late[250], isSometimesLate: late[499] > 1 }); })()`,
   });
   expect(logs).toMatchObject([{ least: 0, median: 0, isSometimesLate: true }]);
 });
