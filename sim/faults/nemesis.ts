@@ -37,7 +37,7 @@ import {
 } from './fields.ts';
 import type { FaultMethods } from './methods.ts';
 import { genericFaults, type ScheduledFault } from './schedule.ts';
-import { aCrashMode, findUnknownProcess } from './process.ts';
+import { aCrashMode, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 
 /** A service's replicas, as the nemesis sees them. */
@@ -571,8 +571,11 @@ export class Nemesis implements VerbHost {
   *restartGracefully(member: MachineRef, downMs: number): Script<boolean> {
     checkArguments('restartGracefully', { downMs }, { downMs: aDuration });
     if (!this.stop(member)) return false;
-    const timeoutMs = this.target(member, undefined).isTerminating ? Infinity : stopTimeoutMs;
-    const ended = yield* until(() => !this.isUp(member) || (timeoutMs === Infinity && !this.target(member, undefined).isTerminating), timeoutMs);
+    const target = this.target(member, undefined);
+    // Another script may restart it as soon as it has exited, so `isUp` need never be false.
+    const ended = yield* (target.isTerminating
+      ? until(() => !target.isTerminating, graceMsMax + 1)
+      : until(() => !this.isUp(member), stopTimeoutMs));
     yield* sleep(downMs);
     this.restart(member);
     return ended;
@@ -600,7 +603,7 @@ export class Nemesis implements VerbHost {
     const { stepMs = 1000, process } = checkInput(rollingUpgradeSchema, options, 'rollingUpgrade');
     for (const member of this.random.shuffle(this.machines(machines))) {
       this.upgrade(member, version, process);
-      yield* until(() => !this.target(member, process).isTerminating, Infinity);
+      yield* until(() => !this.target(member, process).isTerminating, graceMsMax + 1);
       yield* sleep(stepMs);
     }
   }

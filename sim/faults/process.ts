@@ -16,6 +16,9 @@ import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
 import { type DiskView, fault, faultLabel, type FaultWorld, type Machine, type MenuTarget, type NameOf, namesIn, type ProcessTarget, type VerbHost } from './fault.ts';
 import { aMachine, checkArguments, type MachineRef } from './fields.ts';
 
+/** The longest time between SIGTERM and SIGKILL that a process can be given. */
+export const graceMsMax = 600_000;
+
 const crashModeDescriptions = {
   keep: msg('fault/unsynced-kept', 'unsynced writes survive'),
   drop: msg('fault/unsynced-lost', 'unsynced writes are lost'),

@@ -52,8 +52,6 @@ export interface SpawnedProcess<Running extends Process = Process> {
   readonly process: Running | null;
 }
 
-/** The longest grace period. */
-export const graceMsMax = 600_000;
 const defaultGraceMs = 10_000;
 const mainName = 'main';
 

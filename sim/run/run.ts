@@ -17,6 +17,7 @@ import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import { defaultNemesis } from '../faults/default_nemesis.ts';
+import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -37,7 +38,7 @@ import { layoutOf, type ServiceGroup } from './layout.ts';
 import { VirtualMachine } from './machine.ts';
 import { countOperations } from './operation_kinds.ts';
 import { limitOperations } from './partial_workload.ts';
-import { graceMsMax, ProcessMachine } from './process_machine.ts';
+import { ProcessMachine } from './process_machine.ts';
 import {
   checkFinalState,
   checkModel,
