@@ -573,9 +573,9 @@ export class Nemesis implements VerbHost {
     if (!this.stop(member)) return false;
     const target = this.target(member, undefined);
     // Another script may restart it as soon as it has exited, so `isUp` need never be false.
-    const ended = yield* (target.isTerminating
+    const ended = yield* target.isTerminating
       ? until(() => !target.isTerminating, graceMsMax + 1)
-      : until(() => !this.isUp(member), stopTimeoutMs));
+      : until(() => !this.isUp(member), stopTimeoutMs);
     yield* sleep(downMs);
     this.restart(member);
     return ended;

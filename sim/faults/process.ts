@@ -13,7 +13,18 @@
 import * as z from 'zod';
 import { msg } from '../base/message.ts';
 import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
-import { type DiskView, fault, faultLabel, type FaultWorld, type Machine, type MenuTarget, type NameOf, namesIn, type ProcessTarget, type VerbHost } from './fault.ts';
+import {
+  type DiskView,
+  fault,
+  faultLabel,
+  type FaultWorld,
+  type Machine,
+  type MenuTarget,
+  type NameOf,
+  namesIn,
+  type ProcessTarget,
+  type VerbHost,
+} from './fault.ts';
 import { aMachine, checkArguments, type MachineRef } from './fields.ts';
 
 /** The longest time between SIGTERM and SIGKILL that a process can be given. */
@@ -54,13 +65,22 @@ function targetOf(world: FaultWorld, { member, process }: ProcessAction): Proces
 }
 
 /** Describes the problem if the machine, which is called `name`, has no such process. */
-export function findUnknownProcess({ processNames }: Machine, process: string | undefined, name: string): string | undefined {
+export function findUnknownProcess(
+  { processNames }: Machine,
+  process: string | undefined,
+  name: string,
+): string | undefined {
   if (process === undefined || processNames.includes(process)) return undefined;
-  const fix = processNames.length > 1 ? `use ${processNames.join(', ')}` : 'it runs only one, so leave the name out';
+  const fix =
+    processNames.length > 1 ? `use ${processNames.join(', ')}` : 'it runs only one, so leave the name out';
   return `${name} has no process "${process}": ${fix}.`;
 }
 
-function findProblem(world: FaultWorld, { member, process }: ProcessAction, nameOf: NameOf): string | undefined {
+function findProblem(
+  world: FaultWorld,
+  { member, process }: ProcessAction,
+  nameOf: NameOf,
+): string | undefined {
   return findUnknownProcess(world.machine(member), process, nameOf(member));
 }
 
@@ -135,7 +155,10 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
   },
 });
 
-const restart = fault('restart', processFields)({
+const restart = fault(
+  'restart',
+  processFields,
+)({
   does: 'starts the process 20 ms later, from the contents of its disk. A process that is handling SIGTERM exits first',
   findProblem,
   /**
@@ -154,7 +177,8 @@ const restart = fault('restart', processFields)({
     const target = targetOf(world, action);
     if (target.canStart) target.scheduleBoot();
   },
-  describe: (action, nameOf) => msg('fault/restart', 'restart {machine}', { machine: targetNames([action], nameOf) }),
+  describe: (action, nameOf) =>
+    msg('fault/restart', 'restart {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
@@ -162,7 +186,8 @@ const restart = fault('restart', processFields)({
   verbs: {
     restart(this: VerbHost, member: MachineRef, process?: string): boolean {
       if (!this.canStart(member, process)) return true;
-      if (!this.isUp(member) && this.disk(member).hidesLoss) this.inject({ kind: 'crash', member, mode: 'drop' });
+      if (!this.isUp(member) && this.disk(member).hidesLoss)
+        this.inject({ kind: 'crash', member, mode: 'drop' });
       return this.inject({ kind: 'restart', member, ...named(process) });
     },
   },
@@ -172,7 +197,10 @@ const restart = fault('restart', processFields)({
       : [],
 });
 
-const pause = fault('pause', processFields)({
+const pause = fault(
+  'pause',
+  processFields,
+)({
   does: 'pauses the process and queues its events. Its disk keeps working',
   findProblem,
   waitsForTurn: true,
@@ -180,13 +208,15 @@ const pause = fault('pause', processFields)({
     const target = targetOf(world, action);
     if (target.acceptsSignals && !target.paused) target.pause(cause);
   },
-  describe: (action, nameOf) => msg('fault/pause', 'pause {machine}', { machine: targetNames([action], nameOf) }),
+  describe: (action, nameOf) =>
+    msg('fault/pause', 'pause {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('pause'),
   verbs: {
     pause(this: VerbHost, member: MachineRef, process?: string): void {
-      if (this.isUp(member, process) && !this.isPaused(member, process)) this.inject({ kind: 'pause', member, ...named(process) });
+      if (this.isUp(member, process) && !this.isPaused(member, process))
+        this.inject({ kind: 'pause', member, ...named(process) });
     },
   },
   menu: (target) =>
@@ -195,7 +225,10 @@ const pause = fault('pause', processFields)({
       : [],
 });
 
-const resume = fault('resume', processFields)({
+const resume = fault(
+  'resume',
+  processFields,
+)({
   does: 'resumes the process, which handles the queued events',
   findProblem,
   waitsForTurn: true,
@@ -203,7 +236,8 @@ const resume = fault('resume', processFields)({
     const target = targetOf(world, action);
     if (target.paused) target.resume(cause);
   },
-  describe: (action, nameOf) => msg('fault/resume', 'resume {machine}', { machine: targetNames([action], nameOf) }),
+  describe: (action, nameOf) =>
+    msg('fault/resume', 'resume {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
@@ -219,7 +253,10 @@ const resume = fault('resume', processFields)({
       : [],
 });
 
-const stop = fault('stop', processFields)({
+const stop = fault(
+  'stop',
+  processFields,
+)({
   does: 'SIGTERM, and SIGKILL if the process outlives its grace period',
   findProblem,
   waitsForTurn: true,
@@ -243,12 +280,16 @@ const stop = fault('stop', processFields)({
   },
 });
 
-const kill = fault('kill', processFields)({
+const kill = fault(
+  'kill',
+  processFields,
+)({
   does: 'SIGKILL: unsynced writes stay in the page cache',
   findProblem,
   permits: (world, action) => targetOf(world, action).acceptsSignals,
   apply: (world, action, cause) => targetOf(world, action).kill(cause),
-  describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: targetNames([action], nameOf) }),
+  describe: (action, nameOf) =>
+    msg('fault/kill', 'kill {machine}', { machine: targetNames([action], nameOf) }),
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('kill'),

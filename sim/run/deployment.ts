@@ -41,7 +41,9 @@ export interface VersionsOptions extends ProcessesOptions {
 }
 
 const processesSchema = z.strictObject({ count: wholeNumber(1, machinesMax).optional() });
-const versionsSchema = processesSchema.extend({ rollout: z.enum(['upgrade', 'rollback', 'script']).optional() });
+const versionsSchema = processesSchema.extend({
+  rollout: z.enum(['upgrade', 'rollback', 'script']).optional(),
+});
 const partsSchema = z.record(
   z.string(),
   z.custom((value) => 'create' in Object(value), "a service, such as node('./main.ts')"),
@@ -114,7 +116,11 @@ export function withoutCombinations(services: Parts): AnyService[] {
   );
 }
 
-function describe(kind: 'processes' | 'versions', parts: Parts, count: number | undefined): Omit<Service, 'create'> {
+function describe(
+  kind: 'processes' | 'versions',
+  parts: Parts,
+  count: number | undefined,
+): Omit<Service, 'create'> {
   const entries = Object.entries(checkInput(partsSchema, parts, `${kind}()`));
   if (entries.length < 2) throw new UsageError(`${kind}(): expected at least two, found ${entries.length}.`);
   const members = count ?? Math.max(...entries.map(([, part]) => part.members));

@@ -278,7 +278,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
         reject(`${name} has a different disk policy: name machines of one service.`);
     }
     const nameOf = (number: number): string => this.world.nameOf(number);
-    const problem = owner === undefined ? this.faults.find(action)?.findProblem?.(this, action, nameOf) : undefined;
+    const problem =
+      owner === undefined ? this.faults.find(action)?.findProblem?.(this, action, nameOf) : undefined;
     if (problem !== undefined) reject(problem);
   }
 

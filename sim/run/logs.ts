@@ -98,7 +98,13 @@ export class Logs {
       return next.slice(0, end < 0 ? next.length : end).map((line) => line.text);
     };
     const entry = parseLogLine(text, fields, following);
-    const record = { machine, ...(process !== undefined && { process }), atMs: atNs / nsPerMs, text, ...entry.fields };
+    const record = {
+      machine,
+      ...(process !== undefined && { process }),
+      atMs: atNs / nsPerMs,
+      text,
+      ...entry.fields,
+    };
     return (this.entries[at] = { ...entry, record });
   }
 }

@@ -190,7 +190,12 @@ export class ProcessHost {
    * Runtimes are given a host. A service creates one only to run a second process on a machine.
    * @internal
    */
-  constructor(world: World, machine: VirtualMachine, onExit: (code: number) => void, identity: ProcessIdentity = {}) {
+  constructor(
+    world: World,
+    machine: VirtualMachine,
+    onExit: (code: number) => void,
+    identity: ProcessIdentity = {},
+  ) {
     this.world = world;
     this.machine = machine;
     this.name = world.nameOf(machine.number);
@@ -386,7 +391,14 @@ export class ProcessHost {
   record(change: (typeof processChangeNames)[number], cause: number, code = 0): number {
     const { trace } = this.world;
     const name = trace.string(this.processName ?? 'main');
-    return trace.add(Kind.process, this.machine.number, cause, name, processChangeNames.indexOf(change), code);
+    return trace.add(
+      Kind.process,
+      this.machine.number,
+      cause,
+      name,
+      processChangeNames.indexOf(change),
+      code,
+    );
   }
 
   /**

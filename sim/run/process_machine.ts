@@ -71,7 +71,10 @@ export class ProcessMachine extends VirtualMachine {
   }
 
   /** Adds a process, or a version of one. Throws UsageError if the machine has it already. */
-  install<Running extends Process>(runtime: Runtime<Running>, options: SpawnOptions = {}): SpawnedProcess<Running> {
+  install<Running extends Process>(
+    runtime: Runtime<Running>,
+    options: SpawnOptions = {},
+  ): SpawnedProcess<Running> {
     const { process: name = mainName, version } = options;
     const program = { ...options, runtime };
     const known = this.units.find((each) => each.name === name);

@@ -389,8 +389,7 @@ export class Run {
     );
     const machines = this.machines.filter(({ number }) => !selfHealing.includes(number));
     const restart = ({ number: member, canStart, incarnation, isFinished }: VirtualMachine): void => {
-      if (canStart && incarnation > 0 && !isFinished)
-        injector.applyUnrecorded({ kind: 'restart', member });
+      if (canStart && incarnation > 0 && !isFinished) injector.applyUnrecorded({ kind: 'restart', member });
     };
     injector.restore();
     for (const machine of machines) {

@@ -12,7 +12,11 @@ import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 /** A program that logs `start NAME`, and then `tick` every second. */
-function program(name: string, more: (host: ProcessHost) => Process = () => ({}), options?: SpawnOptions): Service {
+function program(
+  name: string,
+  more: (host: ProcessHost) => Process = () => ({}),
+  options?: SpawnOptions,
+): Service {
   const start = (host: ProcessHost): Process => {
     const tick = (): void => host.setTimer(1e9, () => (host.log('tick'), tick()));
     host.log(`start ${name}`);
@@ -27,10 +31,15 @@ const exitsAfter = (ms: number) => (host: ProcessHost) => ({
 });
 
 function simulate(scenario: Scenario, request: Partial<RunRequest> = {}) {
-  const complete = withDefaults({ durationMs: 8000, recoveryMs: 100, nemesis: { faults: [] }, ...scenario }, 'test');
+  const complete = withDefaults(
+    { durationMs: 8000, recoveryMs: 100, nemesis: { faults: [] }, ...scenario },
+    'test',
+  );
   const run = openRun({ scenario: complete, seed: '1', ...request });
   const { info } = run.close();
-  const starts = run.state.logs('start').map(({ text, atMs }) => `${text.slice(6)}@${Math.floor(atMs / 1000)}`);
+  const starts = run.state
+    .logs('start')
+    .map(({ text, atMs }) => `${text.slice(6)}@${Math.floor(atMs / 1000)}`);
   return { state: run.state, info, starts };
 }
 
@@ -47,9 +56,15 @@ describe('SIGTERM', () => {
   const stopAndRestart = steps((nemesis) => (nemesis.stop('a'), nemesis.restart('a')));
 
   it('a restart waits for the exit', () => {
-    const { starts, state } = simulate({ machines: { a: program('a', exitsAfter(2000)) }, nemesis: stopAndRestart });
+    const { starts, state } = simulate({
+      machines: { a: program('a', exitsAfter(2000)) },
+      nemesis: stopAndRestart,
+    });
     expect(starts).toEqual(['a@0', 'a@3']);
-    expect([state.exits, state.shutdowns]).toMatchObject([[], [{ code: 0, durationMs: 2000, wasKilled: false }]]);
+    expect([state.exits, state.shutdowns]).toMatchObject([
+      [],
+      [{ code: 0, durationMs: 2000, wasKilled: false }],
+    ]);
   });
 
   it('a process that ignores it is killed after its grace period, and not blamed', () => {
@@ -61,7 +76,9 @@ describe('SIGTERM', () => {
 
   it('is sent only once, and an error during the shutdown is not a violation', () => {
     let signals = 0;
-    const a = program('a', (host) => ({ onTerminate: () => (signals++, host.setTimer(3e9, () => JSON.parse(''))) }));
+    const a = program('a', (host) => ({
+      onTerminate: () => (signals++, host.setTimer(3e9, () => JSON.parse(''))),
+    }));
     const stop = (nemesis: Nemesis): boolean => nemesis.stop('a');
     const { state, info } = simulate({ machines: { a }, nemesis: steps(stop, stop) });
     expect([signals, state.shutdowns, info.verdict.violations]).toMatchObject([1, [{ code: 1 }], []]);
@@ -76,7 +93,9 @@ describe('SIGTERM', () => {
 describe('processes()', () => {
   const machines = { app: processes({ api: program('api'), worker: program('worker') }) };
   const ticksOf = ({ state }: ReturnType<typeof simulate>, process: string): number[] =>
-    state.logs('tick').flatMap((each) => (each.process === process && each.atMs < 5500 ? Math.floor(each.atMs / 1000) : []));
+    state
+      .logs('tick')
+      .flatMap((each) => (each.process === process && each.atMs < 5500 ? Math.floor(each.atMs / 1000) : []));
 
   it.each(['kill', 'stop'] as const)('%s and restart can target one process', (method) => {
     const result = simulate({
@@ -87,7 +106,10 @@ describe('processes()', () => {
       ),
     });
     expect(result.starts).toEqual(['api@0', 'worker@0', 'worker@3']);
-    expect([ticksOf(result, 'api'), ticksOf(result, 'worker')]).toEqual([[1, 2, 3, 4, 5], [1, 4]]);
+    expect([ticksOf(result, 'api'), ticksOf(result, 'worker')]).toEqual([
+      [1, 2, 3, 4, 5],
+      [1, 4],
+    ]);
   });
 
   it('a pause can target one process, and the recovery phase resumes it', () => {
@@ -107,7 +129,11 @@ describe('processes()', () => {
   });
 
   it('the default nemesis targets single processes and whole machines, and its run replays', () => {
-    const scenario: Scenario = { machines, durationMs: 60_000, nemesis: { faults: ['kill', 'stop', 'pause'] } };
+    const scenario: Scenario = {
+      machines,
+      durationMs: 60_000,
+      nemesis: { faults: ['kill', 'stop', 'pause'] },
+    };
     const { info } = simulate(scenario);
     const targets = info.faultSchedule.map((fault) => ('process' in fault ? fault.process : 'all'));
     expect(new Set(targets)).toEqual(new Set(['api', 'worker', 'all']));
@@ -115,8 +141,14 @@ describe('processes()', () => {
   });
 
   it.each<[() => unknown, RegExp]>([
-    [() => simulate({ machines, nemesis: steps((nemesis) => nemesis.kill('app', 'wroker')) }), /"wroker".*api, worker/],
-    [() => simulate({ machines, nemesis: steps((nemesis) => nemesis.upgrade('app', 'v2')) }), /no version "v2"/],
+    [
+      () => simulate({ machines, nemesis: steps((nemesis) => nemesis.kill('app', 'wroker')) }),
+      /"wroker".*api, worker/,
+    ],
+    [
+      () => simulate({ machines, nemesis: steps((nemesis) => nemesis.upgrade('app', 'v2')) }),
+      /no version "v2"/,
+    ],
     [() => processes({ api: program('api'), db: etcd() }), /`db` is etcd/],
     [() => processes({ api: program('api') }), /at least two/],
     [() => versions({ 1: program('a'), 2: program('b') }), /`1` is not a valid name/],
@@ -142,7 +174,9 @@ describe('versions()', () => {
 
   it('rolls back in some runs, if asked to', () => {
     const scenario = { machines: { store: store({ rollout: 'rollback' }) } };
-    const runs = Array.from({ length: 16 }, (_, seed) => namesOf(simulate(scenario, { seed: `${seed}` }).starts));
+    const runs = Array.from({ length: 16 }, (_, seed) =>
+      namesOf(simulate(scenario, { seed: `${seed}` }).starts),
+    );
     expect(new Set(runs)).toEqual(new Set(['v1 v2', 'v1 v2 v1']));
   });
 

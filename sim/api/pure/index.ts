@@ -60,7 +60,14 @@ export { type Finding, none, unique } from '../../run/findings.ts';
 export type { ClientNote, LogRecord } from '../../run/logs.ts';
 export type { NodeStatus, Process, Runtime } from '../../run/process.ts';
 export type { RestartPolicy, SpawnedProcess, SpawnOptions } from '../../run/process_machine.ts';
-export { type CombinedService, type Parts, processes, type ProcessesOptions, versions, type VersionsOptions } from '../../run/deployment.ts';
+export {
+  type CombinedService,
+  type Parts,
+  processes,
+  type ProcessesOptions,
+  versions,
+  type VersionsOptions,
+} from '../../run/deployment.ts';
 export { VirtualMachine } from '../../run/machine.ts';
 export { ProcessHost, withoutWatchdog } from '../../run/process.ts';
 export type {

@@ -20,7 +20,14 @@ import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { defineBuiltin } from './builtins.ts';
 import { instantiateBuiltin, requireInternal } from './internals.ts';
-import { type ActiveHandle, type Callback, captureStack, current, Exit, type NodeProcess } from './process.ts';
+import {
+  type ActiveHandle,
+  type Callback,
+  captureStack,
+  current,
+  Exit,
+  type NodeProcess,
+} from './process.ts';
 import type { CallbackId } from './protocol.ts';
 
 /** The range of the time from one loop iteration to the next while immediates are waiting. */
@@ -156,7 +163,10 @@ export class EventLoop implements ActiveHandle {
     if (!this.isCheckPosted && immediateInfo[this.isAfterCheck ? 1 : 0] !== 0) {
       this.isCheckPosted = true;
       const delayNs = random.between(iterationNsMin, this.isStarting ? startupNsMax : iterationNsMax);
-      process.system.send.post(process.registerOnce(() => this.check()), delayNs);
+      process.system.send.post(
+        process.registerOnce(() => this.check()),
+        delayNs,
+      );
     }
     this.isStarting = false;
     this.scheduleWakeUp();

@@ -78,7 +78,8 @@ export function populateProcessApi(process: NodeProcess, { program, args, env }:
       getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
       loadEnvFile: (path = '.env') =>
         Object.assign(variables, parseEnv(fs().readFileSync(path, 'utf8')), { ...variables }),
-      emitWarning: (instantiateBuiltin('internal/process/warning', { process: api }) as NodeJS.Process).emitWarning,
+      emitWarning: (instantiateBuiltin('internal/process/warning', { process: api }) as NodeJS.Process)
+        .emitWarning,
       dlopen: notSimulatedStub(
         'process.dlopen',
         msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),

@@ -70,7 +70,8 @@ export class NodeRuntime implements Runtime {
       exit: (code, thrown) => {
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
-        if (!this.mayFail && !host.isTerminating) reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
+        if (!this.mayFail && !host.isTerminating)
+          reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
         host.exit(code);
       },
       unreachable: (name, port, ...rest) => {

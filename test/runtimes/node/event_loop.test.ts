@@ -61,7 +61,9 @@ it('timers are usually less than a millisecond late, and sometimes several', () 
 
 it('in the entry module, either setTimeout(0) or setImmediate may run first', () => {
   const { logs } = simulated(
-    { 'a.js': `new Promise((go) => (setTimeout(go, 0, 'timer'), setImmediate(go, 'immediate'))).then(console.log)` },
+    {
+      'a.js': `new Promise((go) => (setTimeout(go, 0, 'timer'), setImmediate(go, 'immediate'))).then(console.log)`,
+    },
     (program) => ({ machines: { a: program('a.js', { count: 16 }) } }),
   );
   expect(new Set(logs.map(({ text }) => text))).toEqual(new Set(['timer', 'immediate']));

@@ -13,15 +13,18 @@ import { node } from '../../../sim/runtimes/node/node.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
-it.each(['files.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])('%s prints what it prints in the real Node', (name) => {
-  const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-  const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
-  expect(violations).toEqual([]);
-  expect(lines).toEqual(
-    execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
-  );
-  expect(exits).toMatchObject([{ code: 0 }]);
-});
+it.each(['files.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])(
+  '%s prints what it prints in the real Node',
+  (name) => {
+    const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
+    const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
+    expect(violations).toEqual([]);
+    expect(lines).toEqual(
+      execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
+    );
+    expect(exits).toMatchObject([{ code: 0 }]);
+  },
+);
 
 it('time and randomness depend only on the seed, and processes do not share globals', () => {
   const files = {
