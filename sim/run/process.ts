@@ -163,7 +163,7 @@ export class ProcessHost {
   readonly processName: string | undefined;
   /** The process id. No other process of the run has the same. */
   readonly pid: number;
-  /** Its sockets. Resolve host names with `world.dns`. */
+  /** Its sockets. Resolve host names with `world.resolver`. */
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
   readonly files: FileSystem;

@@ -19,6 +19,7 @@ import { Kind } from '../trace/kinds.ts';
 import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
+import { tcpOf } from './tcp_bridge.ts';
 import { type World, WorldEvent } from './world.ts';
 
 /** Whether a process that exited by itself is restarted, one second later. */
@@ -194,6 +195,7 @@ export class ProcessMachine extends VirtualMachine {
     for (const unit of units) unit.startsAfterExit = unit.isUp;
     const down = units.filter(({ isUp }) => !isUp);
     if (down.length === 0) return;
+    tcpOf(this.sharedWorld).powerOn(this.number);
     this.booting = true;
     this.incarnation++;
     for (const unit of down) unit.startsAs = this.incarnation;

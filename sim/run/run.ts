@@ -48,7 +48,7 @@ import {
   withEvidence,
 } from './properties.ts';
 import { Reads } from './reads.ts';
-import { awaitRetransmissions, livenessDeadlineMs } from './recovery.ts';
+import { awaitNetwork, livenessDeadlineMs } from './recovery.ts';
 import { reloaderOf } from './reload.ts';
 import { readiness, rootCauseFirst } from './root_cause.ts';
 import type { CompleteScenario, RunState } from './scenario.ts';
@@ -403,7 +403,7 @@ export class Run {
     for (const { instance } of services) instance.heal?.();
     // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
     this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
-    awaitRetransmissions(this.world);
+    awaitNetwork(this.world);
   }
 
   private waitFor(condition: () => boolean, timeoutNs = settleTimeoutNs): void {

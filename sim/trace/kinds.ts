@@ -138,6 +138,7 @@ export const dropReasons = [
   'corrupt',
   'restarted',
   'reset',
+  'blackhole',
 ] as const satisfies readonly DropReason[];
 
 export const statusNames = ['ok', 'fail', 'unknown'] as const;
