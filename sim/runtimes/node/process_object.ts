@@ -10,8 +10,8 @@ import type { LogLevel } from '../../../core/ports.ts';
 import { msg } from '../../base/message.ts';
 import { builtinOf, defineBuiltin } from './builtins.ts';
 import { loopOf } from './event_loop.ts';
-import { fileError } from './fs.ts';
 import { instantiateBuiltin } from './internals.ts';
+import { fileError } from './fs/errors.ts';
 import { Exit, type NodeProcess, notSimulatedStub } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 

@@ -10,7 +10,7 @@ import { installDeterministicApis } from './nondeterminism.ts';
 import { loopOf } from './event_loop.ts';
 import { Channel } from './channel.ts';
 import { compileModule, installGlobals, startProgram } from './modules.ts';
-import { installFs } from './fs.ts';
+import { installFs } from './fs/module.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
