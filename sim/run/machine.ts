@@ -46,11 +46,6 @@ export abstract class VirtualMachine implements Endpoint {
   readonly disk: VirtualDisk;
   /** @internal */
   readonly clock: MachineClock;
-  /**
-   * Whether a fault may end its processes in the middle of a callback.
-   * @internal
-   */
-  readonly isInterruptible: boolean = false;
   /** Called once, when the running processes end. */
   readonly endListeners: ((lostPower: boolean) => void)[] = [];
   /** Incremented at each process start and each stop. */
@@ -180,6 +175,11 @@ export abstract class VirtualMachine implements Endpoint {
     // Numbers stay below Linux's limit of 2^22 for any realistic number of starts.
     const count = this.processCount++;
     return 1000 * this.number + (count % 1000) + 500_000 * Math.floor(count / 1000);
+  }
+
+  /** Whether a fault can end its processes in the middle of a turn, at an I/O boundary. */
+  get isInterruptible(): boolean {
+    return false;
   }
 
   /** Discards the in-memory state of a process that has ended. */

@@ -63,7 +63,6 @@ interface Program extends SpawnOptions {
 
 /** A machine whose processes belong to runtimes. */
 export class ProcessMachine extends VirtualMachine {
-  override readonly isInterruptible = true;
   private readonly units: Unit[] = [];
 
   constructor(world: World, number: number) {
@@ -133,6 +132,10 @@ export class ProcessMachine extends VirtualMachine {
 
   get isUp(): boolean {
     return this.units.some(({ isUp }) => isUp);
+  }
+
+  override get isInterruptible(): boolean {
+    return true;
   }
 
   /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */
