@@ -103,6 +103,7 @@ function named(process: string | undefined): { readonly process?: string } {
 
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
   does: 'power loss: the process ends at once, and `mode` decides which unsynced writes survive. `keep` makes them all durable, unlike SIGKILL (`kill`). With `closes`, peers see the connections close',
+  ends: ['pause'],
   apply(world, action, cause) {
     const machine = world.machine(action.member);
     const { disk, isUp, booting } = machine;
@@ -160,6 +161,7 @@ const restart = fault(
   processFields,
 )({
   does: 'starts the process 20 ms later, from the contents of its disk. A process that is handling SIGTERM exits first',
+  ends: ['crash', 'kill', 'stop'],
   findProblem,
   /**
    * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
@@ -230,6 +232,7 @@ const resume = fault(
   processFields,
 )({
   does: 'resumes the process, which handles the queued events',
+  ends: ['pause'],
   findProblem,
   waitsForTurn: true,
   apply(world, action, cause) {
@@ -258,6 +261,7 @@ const stop = fault(
   processFields,
 )({
   does: 'SIGTERM, and SIGKILL if the process outlives its grace period',
+  ends: ['pause'],
   findProblem,
   waitsForTurn: true,
   permits: (world, action) => targetOf(world, action).acceptsSignals,
@@ -285,6 +289,7 @@ const kill = fault(
   processFields,
 )({
   does: 'SIGKILL: unsynced writes stay in the page cache',
+  ends: ['pause'],
   findProblem,
   permits: (world, action) => targetOf(world, action).acceptsSignals,
   apply: (world, action, cause) => targetOf(world, action).kill(cause),

@@ -20,7 +20,7 @@ import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
-import { TcpSockets } from '../world/tcp.ts';
+import { type TcpAddress, TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
@@ -254,6 +254,12 @@ export class ProcessHost {
     this.checkRunning();
   }
 
+  /** @internal */
+  onTransfer(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+    if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
+    else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
+  }
+
   /** Throws ProcessEnded if the process has ended. */
   checkRunning(): void {
     if (!this.hasEnded) return;
@@ -261,15 +267,15 @@ export class ProcessHost {
     throw new ProcessEnded('the process has ended');
   }
 
-  /** Calls back after a delay on the machine's clock. */
-  setTimer(delayNs: number, callback: () => unknown): void {
+  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
+  setTimer(delayNs: number, callback: () => unknown, cause = this.machine.cause): void {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
     if (delayNs < 1 && ++this.timersAtOnce.count > timersAtOnceMax)
       throw new ProgramError(
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
-    const fire = (_: unknown, cause: number): void => {
+    const fire = (): void => {
       if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
       else this.enter(cause, callback);
     };

@@ -35,6 +35,7 @@ export class RemoteProcess implements WorldCalls {
    */
   start(executable: Executable, calls: object): void {
     const { name, pid, machine } = this.host;
+    const { recorder } = this.host.world;
     this.calls = calls;
     this.turn('start', {
       session: this.session.id,
@@ -43,6 +44,12 @@ export class RemoteProcess implements WorldCalls {
       pid,
       randomPath: this.host.forkRandom().path,
       executable,
+      capture:
+        recorder === null
+          ? undefined
+          : recorder.hasSources && !('builtIn' in executable)
+            ? 'sources'
+            : 'messages',
     });
   }
 
@@ -69,10 +76,16 @@ export class RemoteProcess implements WorldCalls {
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown {
     this.apply(batch);
     this.host.checkRunning();
-    return dispatch(this.calls, call);
+    return this.execute(call);
   }
 
   private apply(batch: readonly NamedCall[]): void {
-    for (const call of batch) if (!this.host.hasEnded) dispatch(this.calls, call);
+    for (const call of batch) if (!this.host.hasEnded) this.execute(call);
+  }
+
+  private execute(call: NamedCall): unknown {
+    const [{ recorder }, site] = [this.host.world, call[2]];
+    if (recorder === null || site === undefined) return dispatch(this.calls, call);
+    return recorder.at(site, () => dispatch(this.calls, call));
   }
 }
