@@ -277,10 +277,12 @@ const disruptions: readonly Disruption[] = [
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
   },
   {
- family: 'stop', aim: atEffects,
- // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
- appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
- start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
+    family: 'stop',
+    aim: atEffects,
+    // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
+    appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop'),
+  },
   {
     family: 'pause',
     aim: atMessages,
