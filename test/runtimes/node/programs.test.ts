@@ -383,7 +383,7 @@ describe('errors are reported', () => {
     [
       'a.js',
       `require('./fast.node')`,
-      { ...failure, fields: { text: expect.stringContaining('fast.node is a native add-on') } },
+      { ...failure, fields: { text: expect.stringContaining('native add-on /app/fast.node') } },
     ],
   ])('%s: %s', (name, text, violation) => {
     const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
@@ -395,11 +395,7 @@ describe('errors are reported', () => {
   });
 
   it.each<[Record<string, string>, Fields, RegExp]>([
-    [
-      { 'a.ts': `import 'absent';` },
-      {},
-      /a\.ts can't be bundled: .*imports "absent", which is not installed/,
-    ],
+    [{ 'a.ts': `import 'absent';` }, {}, /a\.ts:1: imports "absent", which is not installed/],
     [{}, (program) => ({ machines: { a: program('b.js') } }), /file not found: .*b\.js/],
     [
       { 'a.js': '' },
