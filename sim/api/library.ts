@@ -263,7 +263,7 @@ export function tryCrashPoints<
     runs: search.runs,
     summary: summarizeSearch(search),
     failures: search.failures.map((group) => ({
-      run: resultOf(group.file, resolved, {}),
+      run: resultOf(group.file, { ...resolved, ...overrides, seed: group.file.info.seed }, {}),
       faults: group.faults,
       lines: describeFailingPoints(group),
     })),
