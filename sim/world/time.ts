@@ -10,6 +10,7 @@
  */
 import { assert, AssertionError } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
+import type { RandomStream } from './random.ts';
 
 /** The wall-clock time at which every run begins: 2026-01-01, in nanoseconds since 1970. */
 export const epochNs = 1_767_225_600_000_000_000n;
@@ -81,6 +82,17 @@ export class VirtualClock {
   step(byNs: number): void {
     this.steppedNs += byNs;
   }
+}
+
+/**
+ * Draws how long after its timeout a sleeping process runs again. Linux promises only a minimum: it adds timer
+ * slack (50 µs, see prctl(2)), and the process then waits for a CPU (see epoll_wait(2)). Most wake-ups take
+ * about 100 µs. One in 32 waits up to a scheduler tick of 4 ms, and one in 1,024 up to 40 ms, as after a GC.
+ */
+export function drawLatenessNs(random: RandomStream): number {
+  const rarity = random.below(1024);
+  const waitNsMax = rarity === 0 ? 40 * nsPerMs : rarity < 32 ? 4 * nsPerMs : 100_000;
+  return 50_000 + random.below(waitNsMax);
 }
 
 /**

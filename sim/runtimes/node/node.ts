@@ -13,8 +13,10 @@ import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
 import { machinesMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { graceMsMax } from '../../faults/process.ts';
 import { userFrames } from '../../run/location.ts';
-import { fullySimulated, ProcessHost, type RestartPolicy } from '../../run/process.ts';
+import { fullySimulated, ProcessHost } from '../../run/process.ts';
+import type { RestartPolicy } from '../../run/process_machine.ts';
 import type { AnyService, Service } from '../../run/service.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { sessionOf } from './session.ts';
@@ -41,6 +43,8 @@ export interface NodeOptions {
   readonly replace?: Readonly<Record<string, string>>;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
+  /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
+  readonly graceMs?: number;
   /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
   readonly mayFail?: boolean;
   /**
@@ -68,6 +72,7 @@ const optionsSchema = z
     files: stringsByName,
     replace: z.record(z.string().min(1), z.string().min(1)),
     restart: z.enum(['on-failure', 'always', 'never']),
+    graceMs: wholeNumber(0, graceMsMax),
     mayFail: z.boolean(),
     absent: strings,
   })
@@ -93,6 +98,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     files = {},
     replace = {},
     restart,
+    graceMs,
     mayFail = false,
     absent = [],
   } = checkInput(optionsSchema, options, `node('${program}')`);
@@ -108,7 +114,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       session.compile(file, { replace, files });
       world.declare(fullySimulated);
       const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
-      for (const machine of context.spawn(runtime, restart))
+      for (const { machine } of context.spawn(runtime, { restart, graceMs }))
         writeFiles(new ProcessHost(world, machine, () => undefined), files);
       return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };
     },

@@ -14,15 +14,18 @@ import { redis } from '../../../sim/services/redis/service.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
-it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
-  const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-  const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
-  expect(violations).toEqual([]);
-  expect(lines).toEqual(
-    execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
-  );
-  expect(exits).toMatchObject([{ code: 0 }]);
-});
+it.each(['files.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])(
+  '%s prints what it prints in the real Node',
+  (name) => {
+    const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
+    const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
+    expect(violations).toEqual([]);
+    expect(lines).toEqual(
+      execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
+    );
+    expect(exits).toMatchObject([{ code: 0 }]);
+  },
+);
 
 it('time and randomness depend only on the seed, and processes do not share globals', () => {
   const files = {
@@ -188,22 +191,13 @@ describe('faults', () => {
     expect([lines, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
   });
 
-  it('SIGTERM reaches its handler, and a timer that keeps the process alive is reported', () => {
+  it('SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged', () => {
     const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
-    const { lines, violations } = simulated(
+    const { logs, violations } = simulated(
       files,
       between((nemesis) => nemesis.stop(1)),
     );
-    expect([lines[0], violations]).toEqual([
-      'bye',
-      [
-        expect.objectContaining({
-          id: 'process/no-failure',
-          messageId: 'node/ignored-sigterm',
-          location: { file: 'a.js', line: 2 },
-        }),
-      ],
-    ]);
+    expect([logs, violations]).toMatchObject([[{ text: 'bye' }, { handles: ['timer (a.js:2)'] }], []]);
   });
 });
 
