@@ -38,6 +38,9 @@ export const atEffects: Affinity = {
   other: 1,
 };
 
+/** For pauses. */
+export const atAnything: Affinity = { receive: 2, send: 2, log: 2, other: 1 };
+
 /** For faults that lose a request or its response. */
 export const atMessages: Affinity = { receive: 2, send: 2, connect: 1, accept: 1, log: 1, other: 0 };
 

@@ -10,7 +10,7 @@ import { checkInput, UsageError } from '../base/input.ts';
 import type { DiskFaultSettings } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
-import { atDurability, atEffects, atFiles, atMessages } from './aim.ts';
+import { atAnything, atDurability, atEffects, atFiles, atMessages } from './aim.ts';
 import { type DisruptionRules, Episodes, isApplication } from './episodes.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 
@@ -221,12 +221,19 @@ function changeFileCalls(nemesis: Nemesis, machine: number, settings: DiskFaultS
 function serviceDisruption(own: RandomFault): Disruption {
   return {
     family: 'service',
+    // The scenario's author has asked for these faults by choosing the service.
+    weight: 4,
     appliesTo: (nemesis, machine) => nemesis.lane(machine).group === own.group,
     start({ random }, machine) {
       own.inject({ random, machine });
       return () => own.heal();
     },
   };
+}
+
+function usesDisk(nemesis: Nemesis, machine: number): boolean {
+  const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(machine);
+  return usedSpaceBytes > 0 || hasOpenedFiles;
 }
 
 const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
@@ -247,6 +254,8 @@ function disturbConnection(
 const badLinks: readonly Partial<LinkParameters>[] = [
   { lossPer10k: 1000, duplicatePer10k: 1000, reorderPer10k: 5000 },
   { delayMinNs: 20 * nsPerMs, delayMeanNs: 150 * nsPerMs },
+  // Slow enough for timeouts to fire and for periodic tasks to overlap.
+  { delayMinNs: 100 * nsPerMs, delayMeanNs: 700 * nsPerMs },
 ];
 
 const disruptions: readonly Disruption[] = [
@@ -271,8 +280,9 @@ const disruptions: readonly Disruption[] = [
   { family: 'stop', aim: atEffects, start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
   {
     family: 'pause',
-    aim: atMessages,
-    weight: 3,
+    aim: atAnything,
+    weight: 4,
+    needsTime: true,
     start(nemesis, victim) {
       nemesis.pause(victim);
       return () => nemesis.resume(victim);
@@ -280,21 +290,21 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'partition',
-    aim: atMessages,
+    aim: atMessages, needsTime: true,
     weight: 2,
     appliesTo: hasLinks,
     start: (nemesis, victim) => separate(nemesis, [victim]),
   },
   {
     family: 'partition',
-    aim: atMessages,
+    aim: atMessages, needsTime: true,
     appliesTo: hasLinks,
     start: (nemesis, _, targets) =>
       separate(nemesis, nemesis.some(nemesis.random.between(1, Math.ceil(targets.length / 2)), targets)),
   },
   {
     family: 'partition',
-    aim: atMessages,
+    aim: atMessages, needsTime: true,
     appliesTo: hasLinks,
     start(nemesis, victim) {
       const senders = neighbours(nemesis, victim);
@@ -304,7 +314,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'network',
-    weight: 2,
+    weight: 4,
     appliesTo: hasLinks,
     start(nemesis, victim, targets) {
       const change = (settings: Partial<LinkParameters>): void => {
@@ -335,6 +345,7 @@ const disruptions: readonly Disruption[] = [
     family: 'connection',
     appliesTo: usesTcp,
     aim: atMessages,
+    needsTime: true,
     start(nemesis, victim, _, peer) {
       const isActive = disturbConnection(nemesis, 'blackholeConnections', victim, peer);
       return () => isActive && nemesis.heal();
@@ -362,6 +373,8 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'slowDisk',
+    weight: 2,
+    appliesTo: usesDisk,
     start(nemesis, victim) {
       nemesis.slowDisk(victim, { syncMinMs: 50, syncMeanMs: 200 });
       const restoreReads = changeFileCalls(nemesis, victim, { readDelayNs: 100 * nsPerMs });
@@ -374,7 +387,8 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'fullDisk',
     aim: atFiles,
-    appliesTo: (nemesis, machine, { faults }) => faults !== undefined || isApplication(nemesis, machine),
+    appliesTo: (nemesis, machine, { faults }) =>
+      usesDisk(nemesis, machine) && (faults !== undefined || isApplication(nemesis, machine)),
     start(nemesis, victim) {
       const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(victim);
       // With a few blocks to spare, the disk fills up in the middle of a large write.
@@ -385,11 +399,12 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'openFiles',
-    appliesTo: isApplication,
+    appliesTo: (nemesis, machine) => nemesis.disk(machine).hasOpenedFiles,
     start: (nemesis, victim) => changeFileCalls(nemesis, victim, { openFilesMax: 64 }),
   },
   {
     family: 'clock',
+    weight: 2,
     start(nemesis, victim, targets) {
       const { random } = nemesis;
       // Only the clock step is undone when this fault heals. The drift lasts until the recovery phase,

@@ -21,6 +21,8 @@ import type { Nemesis } from './nemesis.ts';
 export interface DisruptionRules {
   /** The boundaries that an interruption aims at. A fault without this field is a condition. */
   readonly aim?: Affinity;
+  /** Set if it does harm mainly by outlasting timeouts, or by letting requests pile up. */
+  readonly needsTime?: true;
   /** Set if it drops the victim's unsynced writes, and so can expose a missing fsync. */
   readonly losesUnsynced?: true;
   /** How often it is picked, relative to the other interruptions or conditions (default 1). */
@@ -47,6 +49,8 @@ interface Style {
   readonly gapMs: number;
   /** The limits on the duration of an interruption, one of which is picked each time. */
   readonly downMs: readonly number[];
+  /** The same for an interruption that `needsTime`. */
+  readonly stallMs: readonly number[];
 }
 
 /**
@@ -54,9 +58,9 @@ interface Style {
  * timeouts fire and leases expire.
  */
 const styles: readonly Style[] = [
-  { aimedPercent: 95, repeatPercent: 40, gapMs: 600, downMs: [10, 10, 50, 300] },
-  { aimedPercent: 80, repeatPercent: 50, gapMs: 800, downMs: [20, 300, 1500, 3000] },
-  { aimedPercent: 50, repeatPercent: 30, gapMs: 1000, downMs: [1000, 4000, 8000] },
+  { aimedPercent: 95, repeatPercent: 40, gapMs: 600, downMs: [10, 10, 50, 300], stallMs: [100, 1000, 2500] },
+  { aimedPercent: 80, repeatPercent: 50, gapMs: 800, downMs: [20, 300, 1500, 3000], stallMs: [1000, 3000, 6000] },
+  { aimedPercent: 50, repeatPercent: 30, gapMs: 1000, downMs: [1000, 4000, 8000], stallMs: [2000, 5000, 8000] },
 ];
 
 const quietStartMs = 500;
@@ -133,7 +137,8 @@ export class Episodes<Rules extends DisruptionRules> {
     let boundary = yield* this.untilSite(rules);
     for (;;) {
       const heals = [this.start(rules, boundary)];
-      const downMs = random.between(1, random.pick(style.downMs));
+      const limitMs = random.pick(rules.needsTime === true ? style.stallMs : style.downMs);
+      const downMs = random.between(Math.ceil(limitMs / 5), limitMs);
       const endNs = nemesis.nowNs + downMs * nsPerMs;
       if (random.chance(1, 3)) {
         // Overlap two faults. The second one lands at once, or as a client fails over.

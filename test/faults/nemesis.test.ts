@@ -157,7 +157,7 @@ describe("a service's own fault", () => {
 });
 
 describe('the default nemesis', () => {
-  const machines = { app: callback(() => ({})), oven: ovens };
+  const machines = { app: callback(({ disk }) => (disk.write('file', 'x'), {})), oven: ovens };
   const faultsWith = (nemesis: NemesisOptions) =>
     Array.from(
       { length: 40 },
