@@ -305,21 +305,24 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'partition',
-    aim: atMessages, needsTime: true,
+    aim: atMessages,
+    needsTime: true,
     weight: 2,
     appliesTo: hasLinks,
     start: (nemesis, victim) => separate(nemesis, [victim]),
   },
   {
     family: 'partition',
-    aim: atMessages, needsTime: true,
+    aim: atMessages,
+    needsTime: true,
     appliesTo: hasLinks,
     start: (nemesis, _, targets) =>
       separate(nemesis, nemesis.some(nemesis.random.between(1, Math.ceil(targets.length / 2)), targets)),
   },
   {
     family: 'partition',
-    aim: atMessages, needsTime: true,
+    aim: atMessages,
+    needsTime: true,
     appliesTo: hasLinks,
     start(nemesis, victim) {
       const senders = neighbours(nemesis, victim);

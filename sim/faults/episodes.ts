@@ -59,8 +59,20 @@ interface Style {
  */
 const styles: readonly Style[] = [
   { aimedPercent: 95, repeatPercent: 40, gapMs: 600, downMs: [10, 10, 50, 300], stallMs: [100, 1000, 2500] },
-  { aimedPercent: 80, repeatPercent: 50, gapMs: 800, downMs: [20, 300, 1500, 3000], stallMs: [1000, 3000, 6000] },
-  { aimedPercent: 50, repeatPercent: 30, gapMs: 1000, downMs: [1000, 4000, 8000], stallMs: [2000, 5000, 8000] },
+  {
+    aimedPercent: 80,
+    repeatPercent: 50,
+    gapMs: 800,
+    downMs: [20, 300, 1500, 3000],
+    stallMs: [1000, 3000, 6000],
+  },
+  {
+    aimedPercent: 50,
+    repeatPercent: 30,
+    gapMs: 1000,
+    downMs: [1000, 4000, 8000],
+    stallMs: [2000, 5000, 8000],
+  },
 ];
 
 const quietStartMs = 500;
