@@ -20,9 +20,14 @@ import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProc
 // Programs may replace these.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } =
   Reflect;
-const { is } = Object;
+const { getOwnPropertySymbols, is, keys: enumerableKeys } = Object;
 
 type Properties = Readonly<Record<PropertyKey, unknown>>;
+
+/** Counts the keys that an assignment usually adds. Libraries use symbols as keys of the global object. */
+function countKeys(object: object): number {
+  return enumerableKeys(object).length + (object === globalThis ? getOwnPropertySymbols(object).length : 0);
+}
 
 /** The state of one object. */
 class Snapshot {
@@ -30,9 +35,11 @@ class Snapshot {
   readonly prototype: object | null;
   private readonly writableKeys: PropertyKey[] = [];
   private readonly values: unknown[] = [];
+  private readonly keyCount: number;
 
   constructor(object: object) {
     this.prototype = getPrototypeOf(object);
+    this.keyCount = countKeys(object);
     for (const key of ownKeys(object)) {
       const descriptor = getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
       // A program may add `get` or `value` to `Object.prototype`.
@@ -44,12 +51,16 @@ class Snapshot {
     }
   }
 
-  /** Whether no assignment or deletion has changed the object since. */
-  matches(object: object): boolean {
+  /**
+   * Whether no assignment or deletion has changed the object since. Listing all keys doubles the cost, so
+   * without `isThorough` this misses a new symbol key and a deleted accessor that is not enumerable.
+   */
+  matches(object: object, isThorough = true): boolean {
     const { writableKeys, values } = this;
     for (let at = 0; at < values.length; at++)
       if (!is((object as Properties)[writableKeys[at] as PropertyKey], values[at])) return false;
-    return ownKeys(object).length === this.descriptors.size && getPrototypeOf(object) === this.prototype;
+    const hasSameKeys = isThorough ? ownKeys(object).length === this.descriptors.size : countKeys(object) === this.keyCount;
+    return hasSameKeys && getPrototypeOf(object) === this.prototype;
   }
 
   keysThatDiffer(other: Snapshot): PropertyKey[] {
@@ -91,6 +102,8 @@ export interface Toggle {
 class Overlay {
   readonly reached = new Set<Watched>();
   readonly roots = new Set<unknown>();
+  /** Whether a module has run since the last comparison. That is when nearly all patches are made. */
+  hasLoadedCode = false;
   readonly toggles = new Set<Toggle>();
   private readonly patches = new Map<Watched, { readonly state: Snapshot; readonly keys: PropertyKey[] }>();
 
@@ -102,8 +115,9 @@ class Overlay {
   leave(): void {
     for (const each of this.reached) {
       const expected = this.patches.get(each)?.state ?? each.original;
-      if (each.isRedefined || !expected.matches(each.object)) this.record(each);
+      if (each.isRedefined || !expected.matches(each.object, this.hasLoadedCode)) this.record(each);
     }
+    this.hasLoadedCode = false;
     for (const [{ object, original }, { keys }] of this.patches) original.restore(object, keys);
     for (const toggle of this.toggles) toggle.leave();
   }
@@ -151,6 +165,7 @@ export function restoreSharedObjects(): void {
  */
 export function outsideProcesses<Result>(work: () => Result): Result {
   const overlay = active;
+  const hasLoadedCode = overlay?.hasLoadedCode ?? false;
   switchTo(null);
   try {
     return withoutProcess(work);
@@ -159,6 +174,7 @@ export function outsideProcesses<Result>(work: () => Result): Result {
       if (each.isRedefined || !each.original.matches(each.object))
         Object.assign(each, { original: new Snapshot(each.object), isRedefined: false });
     withoutProcess(() => overlay?.enter());
+    if (overlay !== null) overlay.hasLoadedCode = hasLoadedCode;
     active = overlay;
   }
 }
@@ -238,8 +254,9 @@ export function globalsMentionedIn(text: string): string[] {
   return [...new Set(text.match(globalNames))];
 }
 
-/** Calls `reach` for global variables. */
+/** Calls `reach` for the global variables of a module that is about to run. */
 export function reachGlobals(process: NodeProcess, names: readonly string[]): void {
+  process.own(overlayOf).hasLoadedCode = true;
   for (const name of names) reach(process, `global ${name}`, () => [Reflect.get(globalThis, name)]);
 }
 
