@@ -12,6 +12,7 @@ import { drawArrows, drawDensity, drawSelectedMessage, drawTraces } from './mess
 import { drawClientNotes, drawOperationPath, drawOperations } from './operations.ts';
 import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
+import { drawServiceEvents } from './service_events.ts';
 import { drawWatches } from './watches.ts';
 import { isMachine } from '../model/lanes.ts';
 
@@ -33,6 +34,7 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawArrows,
   drawOperationPath,
   drawSelectedMessage,
+  drawServiceEvents,
   drawFlags,
   drawScrollThumb,
 ];

@@ -1,6 +1,7 @@
 /** Pointer input on the timeline: zoom, pan, hit testing, tooltips and selection. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { ServiceEvent } from '../../sim/trace/detail.ts';
 import {
   describeTraceEvent,
   laneName,
@@ -19,6 +20,7 @@ import { h } from './dom.ts';
 import { densityAbove, type Frame, windowNsMin, xOf } from './frame.ts';
 import { arrowLine } from './messages.ts';
 import { diskY, operationBarHeight, type Row } from './rows.ts';
+import { serviceEventNear } from './service_events.ts';
 import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
 import { isMachine } from '../model/lanes.ts';
@@ -71,6 +73,7 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
 function describeHit(session: Session, picked: HitTarget): string {
   const { model } = session;
   if (picked.kind === 'operation') return describeOperationById(model, picked.operation.id);
+  if (picked.kind === 'service') return translatedMessage(picked.label);
   if (picked.kind === 'flag')
     return translatedMessage(picked.flag.description) || translated(picked.flag.label);
   if (picked.kind === 'span')
@@ -79,7 +82,7 @@ function describeHit(session: Session, picked: HitTarget): string {
 }
 
 function formatHitTime(session: Session, picked: HitTarget): string {
-  const atNs = picked.kind === 'span' ? picked.atNs : (session.model.trace.timesNs[picked.event] as number);
+  const atNs = 'atNs' in picked ? picked.atNs : (session.model.trace.timesNs[picked.event] as number);
   return formatVirtualTime(Math.round(atNs));
 }
 
@@ -149,6 +152,7 @@ export type HitTarget =
   | { readonly kind: 'message'; readonly event: number; readonly row: number }
   | { readonly kind: 'operation'; readonly event: number; readonly operation: Operation }
   | { readonly kind: 'flag'; readonly event: number; readonly flag: Flag }
+  | ({ readonly kind: 'service' } & ServiceEvent)
   | { readonly kind: 'event'; readonly event: number }
   | { readonly kind: 'span'; readonly event: number; readonly lane: number; readonly atNs: number };
 
@@ -168,6 +172,8 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const operation = row?.lane.kind === 'client' ? pickOperation(frame, row, x, laneY) : null;
   if (operation !== null) return operation;
   if (row !== undefined && isMachine(row.lane)) {
+    const reported = serviceEventNear(frame, row, x, laneY);
+    if (reported !== undefined) return { kind: 'service', ...reported };
     const sync = Math.abs(laneY - diskY(row)) < 5 ? syncNear(frame, row, x) : undefined;
     if (sync !== undefined) return { kind: 'event', event: sync.startEvent };
   }

@@ -3,6 +3,7 @@
  * of its member, the disk, the network and the clocks.
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
+import type { MessageFate } from '../../sim/trace/explanation.ts';
 import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h } from '../drawing/dom.ts';
@@ -24,6 +25,9 @@ import { noteLane } from '../model/notes.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
 import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
+import { detailOf, serviceEventsAt, sourceOfEvent } from '../model/detail.ts';
+import { describeFate } from '../report/describe_step.ts';
+import { payloadSections, sourceSection } from '../report/step_details.ts';
 import { facts, jump, section } from './parts.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 
@@ -35,7 +39,7 @@ export function eventPanel(
   session: Session,
   go: (event: number) => void,
   inside: HTMLElement,
-): (HTMLElement | null)[] {
+): Child[] {
   const { model, selected: event } = session;
   const { trace } = model;
   const operation = operationOf(session, event);
@@ -74,11 +78,15 @@ export function eventPanel(
     ),
   );
   const rows = argumentRows(model, event);
+  const source = sourceOfEvent(model, event);
   return [
+    serviceSection(session, event),
     head,
     ...(operation === undefined
       ? []
       : [operationSection(session, operation), pathSection(session, operation, go)]),
+    source && sourceSection(source),
+    ...payloadSections(detailOf(model, event) ?? {}),
     ...(rows.length === 0 ? [] : [section(t`Arguments`, facts(rows))]),
     chainSection(session, event, go),
     coneSection(session),
@@ -86,6 +94,29 @@ export function eventPanel(
     inside,
     linksSection(session, event, go),
     clocksSection(session, event),
+  ];
+}
+
+/** Shows what services reported at this point of the run, such as an expired lease. */
+function serviceSection({ model }: Session, event: number): HTMLElement | null {
+  const lines = serviceEventsAt(model, event).map(({ lane, label }) =>
+    h('p', { class: 'service-event' }, `${laneName(model, lane)}: ${translatedMessage(label)}`),
+  );
+  return lines.length === 0 ? null : section(t`Service events`, ...lines);
+}
+
+/** Describes what the network did with a call's request and response, if that was captured. */
+function deliveryFacts({ model }: Session, { invokeEvent, startNs }: Operation): (readonly [string, string])[] {
+  const { to, requestFate, responseFate } = detailOf(model, invokeEvent) ?? {};
+  if (to === undefined || requestFate === undefined) return [];
+  const name = laneName(model, to);
+  const after = ({ arrivedNs = startNs }: MessageFate): string => formatShortDuration(arrivedNs - startNs);
+  const request = requestFate.status === 'delivered' ? t`reached ${name} after ${after(requestFate)}` : t`to ${name}: ${describeFate(requestFate, startNs)}`;
+  if (responseFate === undefined) return [[t`request`, request]];
+  const response = responseFate.status === 'delivered' ? t`answered by ${name} after ${after(responseFate)}` : t`from ${name}: ${describeFate(responseFate, startNs)}`;
+  return [
+    [t`request`, request],
+    [t`response`, response],
   ];
 }
 
@@ -123,6 +154,7 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
       ],
       [t`result`, operation.result === '' ? t`none` : translated(operation.result)],
       [t`took`, formatShortDuration(operation.endNs - operation.startNs)],
+      ...deliveryFacts(session, operation),
       ...(operation.key === '' ? [] : [[t`place`, place] as const]),
     ]),
   );

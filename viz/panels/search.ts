@@ -3,11 +3,12 @@
  *
  * A million events must be searched as the user types, so the search does not format each event's
  * description. Instead it matches each search term once against the names of event kinds, lanes and message
- * types, and against the trace's string table.
+ * types, against the trace's string table, and against the detail that was captured for a failing run.
  */
 import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
+import { searchableDetail } from '../model/detail.ts';
 import { groupNames, isOwn, typeOf } from '../model/messages.ts';
 import { keyIn } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -188,12 +189,15 @@ interface WordHits {
   readonly types: Uint8Array;
   readonly lanes: Uint8Array;
   readonly texts: Uint8Array;
+  /** The events whose captured detail matches, or null if there are none. */
+  readonly events: ReadonlySet<number> | null;
 }
 
 /** Searches one run, and caches its lowercased string table. */
 export class Finder {
   private readonly model: RunModel;
   private blob: string | null = null;
+  private detail: ReadonlyMap<number, string> | null = null;
 
   constructor(model: RunModel) {
     this.model = model;
@@ -214,7 +218,7 @@ export class Finder {
       let all = true;
       for (let i = 0; i < words.length && all; i++) {
         const word = words[i] as WordHits;
-        all = word.kinds[kind] === 1 || word.lanes[lanes[event] as number] === 1;
+        all = word.kinds[kind] === 1 || word.lanes[lanes[event] as number] === 1 || word.events?.has(event) === true;
         if (all) continue;
         const row = messages.rowOfEvent[event] as number;
         all =
@@ -234,7 +238,10 @@ export class Finder {
   private hitsOf(word: string): WordHits {
     const lanes = new Uint8Array(65_536);
     for (const lane of this.model.info.lanes) if (lane.name.toLowerCase().includes(word)) lanes[lane.id] = 1;
+    this.detail ??= searchableDetail(this.model);
+    const events = [...this.detail].filter(([, text]) => text.includes(word)).map(([event]) => event);
     return {
+      events: events.length === 0 ? null : new Set(events),
       kinds: Uint8Array.from(kindSchemas, ({ name }) =>
         inBothLanguages(plainName(name)).some((each) => each.includes(word)) ? 1 : 0,
       ),

@@ -1,0 +1,226 @@
+/** The report of a failing run, opened from a file as a user would. */
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Page } from 'playwright-core';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { recordOutcome } from '../../sim/api/suite_index.ts';
+import { detcdIn } from '../cli/run_here.ts';
+import { lostResponse, shop, writer } from '../report/programs.ts';
+import { installIn } from '../search/swarm/my_scenario.ts';
+import { root } from '../tidy/sources.ts';
+import { accessProblems } from './access.ts';
+import { axeViolations } from './axe.ts';
+import { drawn } from './browser.ts';
+import { smallPng } from './small_png.ts';
+import { describePage } from './viewer_fixture.ts';
+
+const laptop = { width: 1366, height: 768 };
+const phone = { width: 390, height: 844 };
+const runsMs = 300_000;
+const isUnique = "unique(logs('taken'), 'item')";
+const hostile = '</script><img src=x onerror=document.title=1><svg/onload=document.title=1>';
+
+/** The tutorial's billing test, with the fault that its picture shows. */
+const billing = `import { etcd, node, scenario, unique } from 'detcd';
+export default scenario({
+  name: 'an invoice is charged once',
+  machines: {
+    etcd: etcd({ members: 3 }),
+    worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
+  },
+  durationMs: 5000,
+  *nemesis(nemesis) {
+    const { machine } = yield* nemesis.untilLog('charged');
+    nemesis.isolate(machine);
+  },
+  check: ({ logs }) => unique(logs('charged'), 'invoice'),
+});
+`;
+
+const goodPut = `import { etcd, node } from 'detcd';
+export default { machines: { etcd: etcd({ members: 1 }), writer: node('./writer.mjs') }, durationMs: 1000, nemesis: { faults: [] }, check: () => false };
+`;
+
+const text = async (page: Page, selector: string): Promise<string> =>
+  (await page.locator(selector).allInnerTexts()).map((each) => each.replaceAll(/\s+/g, ' ')).join('\n');
+
+/** Searches the timeline, selects the first hit and returns the inspector's text. */
+async function find(page: Page, query: string): Promise<string> {
+  await page.locator('.search-input').fill(query);
+  await page.keyboard.press('Enter');
+  expect(await text(page, '.search-count'), query).toMatch(/\d of \d/);
+  return text(page, '.inspector-body');
+}
+
+describePage('the report of a failing run', (stage) => {
+  const urls = new Map<string, string>();
+
+  beforeAll(() => {
+    const { folder } = stage.files;
+    installIn(folder);
+    symlinkSync(join(root, 'node_modules/etcd3'), join(folder, 'node_modules/etcd3'));
+    const tutorial = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8');
+    const files = {
+      ...shop,
+      'package.json': '{ "type": "module" }',
+      'writer.mjs': writer,
+      'worker.ts': /```ts\n(\/\/ worker\.ts\n[^]*?)```/.exec(tutorial)?.[1] ?? '',
+      'billing.ts': billing,
+      'good-put.ts': goodPut,
+      'lost-response.ts': lostResponse(isUnique),
+      'plain-assert.ts': lostResponse("assert.equal(logs('taken').length, 3)"),
+      'throws.ts': lostResponse('true', { STRICT: '1' }),
+      'hostile.ts': lostResponse(isUnique, { MARK: hostile }),
+    };
+    for (const [name, content] of Object.entries(files)) stage.files.write(name, content);
+  });
+
+  /** Runs a failing scenario, once, and opens its report. The page must log no error and load no other file. */
+  async function open(scenario: string, ...flags: string[]): Promise<Page> {
+    if (!urls.has(scenario)) {
+      const { out, err } = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', ...flags);
+      urls.set(scenario, /file:\S+report\.html/.exec(out)?.[0] ?? expect.unreachable(out + err));
+    }
+    const { page, errors, requests } = await stage.browser.open(urls.get(scenario) ?? '');
+    onTestFinished(async () => {
+      await page.close();
+      expect(errors).toEqual([]);
+      expect(requests.filter((url) => !/^(?:blob|data):|report\.html/.test(url))).toEqual([]);
+    });
+    await page.setViewportSize(laptop);
+    await page.waitForSelector('.report');
+    await drawn(page);
+    return page;
+  }
+
+  it('shows the double charge on its first screen', { timeout: runsMs }, async () => {
+    const page = await open('./billing.ts');
+    expect(await text(page, '.report-top')).toMatch(/an invoice is charged once seed 1/);
+    expect(await text(page, '.report-headline')).toMatch(/occurred twice scenario\/check/);
+    expect(await text(page, '.step.failing')).toMatch(
+      /(worker-\d) → etcd [^\n]*lock[^]*FAULT[^]*\1 → etcd put charged[^]*expired[^]*(?!\1)(worker-\d) → etcd [^\n]*lock[^]*\2 LOG charged/,
+    );
+    const last = await page.locator('.step.failing').last().boundingBox();
+    expect((last?.y ?? Infinity) + (last?.height ?? 0)).toBeLessThanOrEqual(laptop.height + 1);
+    expect(await page.locator('.first-difference').count()).toBe(1);
+
+    const picture = join(root, 'docs/report.png');
+    // The machine that takes the picture may have no Chinese font.
+    if (process.env['DETCD_UPDATE'] === '1')
+      writeFileSync(picture, smallPng(await page.screenshot({ style: '.language { display: none }' })));
+    expect(existsSync(picture), `${picture}: run with DETCD_UPDATE=1 to create it`).toBe(true);
+
+    await page.getByRole('link', { name: 'Full timeline' }).click();
+    expect(await find(page, 'lock')).toContain('lock');
+    expect(await find(page, 'expire')).toContain('expired');
+    expect(await find(page, 'worker.ts')).toMatch(/worker\.ts:\d+/);
+  });
+
+  it('shows the source, request and response of a step, and is used by keyboard', { timeout: runsMs }, async () => {
+    const page = await open('./lost-response.ts');
+    expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
+    expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
+    for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
+    const seen: string[] = [];
+    for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
+      seen.push(await text(page, '.step-details'));
+      await page.keyboard.press('ArrowDown');
+    }
+    expect(seen.join('\n')).toMatch(/buyer\.mjs:6.*REQUEST-BODY.*REQUEST-HEADER.*RESPONSE-BODY/);
+    expect(seen.at(-1)).toContain('scenario/check');
+    await page.keyboard.press('ArrowRight');
+    expect(await text(page, '.step-where')).toContain('passing run');
+  });
+
+  it('leads to a timeline that fits its steps and has nothing of Raft', { timeout: runsMs }, async () => {
+    const page = await open('./lost-response.ts');
+    await page.getByRole('link', { name: 'In the timeline' }).press('Enter');
+    await page.waitForSelector('rect.selection');
+    expect(await text(page, '.event-description')).toContain('item: 2');
+    expect(await text(page, '.legend, .gutter, .below, .inspector')).not.toMatch(/follower|term|vote|snapshot|fsync|commit|by key/);
+
+    const call = await find(page, 'kind:invoke item":2');
+    expect(call).toMatch(/timeout.*request reached counter after.*buyer\.mjs:6.*REQUEST-BODY/);
+    await drawn(page);
+    const [frame, row] = [await page.locator('rect.selection').boundingBox(), await page.locator('.lane-label', { hasText: 'calls' }).boundingBox()];
+    expect(Math.abs((frame?.y ?? 0) - (row?.y ?? Infinity))).toBeLessThan(5);
+
+    await page.getByRole('button', { name: 'Show it', exact: true }).click();
+    await drawn(page);
+    expect(await page.locator('rect.selection').count()).toBe(1);
+    await page.getByRole('link', { name: 'Report' }).click();
+    await page.waitForSelector('.report');
+    await page.goBack();
+    await page.waitForSelector('.timeline');
+  });
+
+  it('names the member that answered a put', { timeout: runsMs }, async () => {
+    const page = await open('./good-put.ts');
+    await page.goto(`${page.url()}#filter=colour`);
+    expect(await find(page, 'kind:invoke colour')).toMatch(/status ok.*answered by n1 after [\d.]+ ms/);
+  });
+
+  it('shows what a plain assert has read', { timeout: runsMs }, async () => {
+    const page = await open('./plain-assert.ts');
+    expect((await text(page, '.step.failing.is-log')).match(/taken/g)?.length).toBeGreaterThanOrEqual(4);
+  });
+
+  it('shows the lines around an uncaught error', { timeout: runsMs }, async () => {
+    const page = await open('./throws.ts');
+    expect(await text(page, '.report-message')).toContain('counter threw RangeError');
+    expect(await text(page, 'mark.source-line')).toMatch(/^6 .*throw new RangeError/);
+  });
+
+  it("explains etcd's own failures", { timeout: runsMs }, async () => {
+    const page = await open('bug-local-reads', '--bug', 'local-reads');
+    expect(await text(page, '.sequence-columns')).toMatch(/n\d/);
+    expect(await page.locator('.step.failing.is-fault').count()).toBeGreaterThan(0);
+  });
+
+  it('keeps hostile bodies, headers and logs as text', { timeout: runsMs }, async () => {
+    const page = await open('./hostile.ts');
+    const title = await page.title();
+    let shown = '';
+    for (const step of await page.locator('.step').all()) {
+      await step.click();
+      shown += await text(page, '.step-details');
+      expect(await page.locator('img, [onload]').count()).toBe(0);
+    }
+    expect(shown).toContain(hostile);
+    await page.getByRole('link', { name: 'Full timeline' }).click();
+    expect(await find(page, 'onerror')).toContain(hostile);
+    expect([await page.locator('img, [onload]').count(), await page.title()]).toEqual([0, title]);
+  });
+
+  const screens = [
+    { colorScheme: 'light', ...laptop },
+    { colorScheme: 'dark', ...laptop },
+    { colorScheme: 'dark', ...phone },
+  ] as const;
+
+  it.for(screens)('is accessible in $colorScheme at $width px', { timeout: runsMs }, async ({ colorScheme, ...size }) => {
+    const page = await open('./lost-response.ts');
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize(size);
+    await page.reload();
+    await page.locator('.step.failing.is-message').first().click();
+    expect(await page.getAttribute('html', 'data-theme')).toBe(colorScheme);
+    expect((await page.locator('.step-head').boundingBox())?.y).toBeLessThan(size.height);
+    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+  });
+
+  it.for(screens)('is linked from an index that is accessible in $colorScheme at $width px', async ({ colorScheme, ...size }) => {
+    const runs = join(stage.files.folder, 'runs');
+    const report = stage.files.write('a #1.html', '<title>found</title>');
+    for (const status of ['passed', 'inconclusive', 'failed'] as const)
+      recordOutcome(runs, { path: report, name: status, occurrence: 1 }, { status, summary: hostile, report });
+    const { page } = await stage.browser.open(pathToFileURL(join(runs, 'index.html')).href);
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize(size);
+    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+    await page.getByRole('link', { name: 'failed' }).click();
+    expect(await page.title()).toBe('found');
+    await page.close();
+  });
+});
