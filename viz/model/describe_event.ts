@@ -94,7 +94,8 @@ function describeStatus(
   const leader =
     status.leader > 0 && status.role !== Role.leader ? t` of ${laneName(model, status.leader)}` : '';
   const term = describeTerm(model, lane, status.term);
-  return `${describeRole(status)}${leader}${term === '' ? '' : t` in ${term}`}`;
+  const role = `${describeRole(status)}${leader}`;
+  return term === '' ? role : t`${role} in ${term}`;
 }
 
 function describeRaftEvent(model: RunModel, event: number, lane: string): string | null {
