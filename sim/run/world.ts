@@ -11,7 +11,7 @@
 import type { RunWarning } from '../trace/run_info.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Kind, customMessageTypes } from '../trace/kinds.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { Trace } from '../trace/trace.ts';
 import {
@@ -35,6 +35,7 @@ import {
 } from '../world/script.ts';
 import { Scheduler } from '../world/time.ts';
 import { type ClientNote, Logs } from './logs.ts';
+import type { Recorder } from './recorder.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
 export const WorldEvent = {
@@ -81,6 +82,26 @@ export interface MachineGroup {
    * workload is not a program.
    */
   readonly providesClients: boolean;
+}
+
+/** A process that exited by itself. */
+export interface ProcessExit {
+  /** The machine's name. */
+  readonly machine: string;
+  /** The process's name, if the machine has several. */
+  readonly process?: string;
+  /** True virtual time. */
+  readonly atMs: number;
+  /** The exit code. As in a shell, 128 + N means that signal N ended the process. */
+  readonly code: number;
+}
+
+/** A process that ended after SIGTERM. */
+export interface Shutdown extends ProcessExit {
+  /** The time from SIGTERM to the end. */
+  readonly durationMs: number;
+  /** Whether it outlived its grace period. */
+  readonly wasKilled: boolean;
 }
 
 /**
@@ -131,7 +152,9 @@ export class World implements Topology {
   /** @internal */
   readonly notes: ClientNote[] = [];
   /** @internal */
-  readonly exits: { readonly machine: string; readonly atMs: number; readonly code: number }[] = [];
+  readonly exits: ProcessExit[] = [];
+  /** @internal */
+  readonly shutdowns: Shutdown[] = [];
   /** @internal */
   readonly reachedGoals = new Set<string>();
   /**
@@ -165,6 +188,11 @@ export class World implements Topology {
   readonly unseededWarnings = new Set<string>();
   /** See `RunInfo.warnings`. */
   readonly warnings = new Map<string, RunWarning>();
+  /**
+   * Set only in a replay that captures detail for an explanation.
+   * @internal
+   */
+  recorder: Recorder | null = null;
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */
@@ -344,7 +372,7 @@ export class World implements Topology {
    * Records a client's `note`.
    * @internal
    */
-  addClientNote(client: number, topic: string, data: unknown): void {
+  addClientNote(client: number, topic: string, data: unknown, cause = -1): void {
     const ns = this.scheduler.nowNs;
     this.notes.push({ client, ns, topic, data });
     const text = `${topic} ${JSON.stringify(data)}`;
@@ -352,8 +380,20 @@ export class World implements Topology {
       machine: `c${client}`,
       atNs: ns,
       text,
-      event: this.addEvent('note', `c${client} ${text}`),
+      event: this.addEvent('note', `c${client} ${text}`, cause),
     });
+  }
+
+  /**
+   * Reports something that a service did and that could explain a failure, such as `lease 7 expired`. `machine`
+   * is a machine's number. The event appears in the failure's explanation, and never changes the run or its
+   * digest.
+   */
+  addServiceEvent(machine: number, description: string | StructuredMessage): void {
+    this.recorder?.addServiceEvent(
+      { number: machine, cause: this.trace.length - 1 },
+      typeof description === 'string' ? verbatim(description) : description,
+    );
   }
 
   /** Marks a coverage goal as reached. */

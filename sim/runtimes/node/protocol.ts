@@ -15,14 +15,27 @@ declare const argumentTypes: unique symbol;
 /** The id of a callback that a process has registered in the worker thread. */
 export type CallbackId<Args extends readonly unknown[] = []> = number & { readonly [argumentTypes]: Args };
 
-/** A call by name, with its arguments. */
-export type NamedCall = readonly [name: string, args: readonly unknown[]];
+/** A call by name, with its arguments. `site` is the stack frame of the user's code behind it, if it is captured. */
+export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
 
 /** The entry module, arguments and environment of a process. */
 export interface ProgramOptions {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** See `NodeOptions.replace`. */
+  readonly replace?: Readonly<Record<string, string>>;
+  /** What a child of `program` runs instead of it. See `childProgram`. */
+  readonly child?: {
+    readonly entry: string;
+    readonly source?: string;
+    readonly mounts: readonly (readonly [path: string, folder: string])[];
+  };
+}
+
+/** The options of `node` that affect which modules a program can import. */
+export interface ProgramFiles extends Pick<ProgramOptions, 'replace'> {
+  readonly files?: Readonly<Record<string, string>>;
 }
 
 /** What a process executes: a user's program, or a built-in one that the worker's entry point registers. */
@@ -39,23 +52,25 @@ export interface ProcessSpec {
   readonly session: number;
   readonly name: string;
   readonly machine: number;
-  readonly incarnation: number;
+  readonly pid: number;
   readonly randomPath: string;
   readonly executable: Executable;
+  /** What the run's recorder wants to know, if it has one. */
+  readonly capture?: 'sources' | 'messages' | undefined;
 }
 
 /**
- * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the SIGKILL that follows
+ * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the end of
  * SIGTERM's grace period.
  */
 export type TurnEvent =
   | readonly ['start', ProcessSpec]
   | readonly ['callback', number, ...unknown[]]
-  | readonly ['terminate' | 'killAfterGrace'];
+  | readonly ['terminate' | 'graceExpired'];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
-  compile(file: string): void;
+  compile(file: string, options: ProgramFiles): void;
   /** Opens Node's inspector on this port, and returns the URL that a debugger can attach to. */
   openInspector(port: number): string | undefined;
   waitForDebugger(): void;
@@ -92,7 +107,7 @@ export function createProxy(send: (call: NamedCall) => unknown): unknown {
   );
 }
 
-const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
+const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):])/;
 
 /**
  * Removes Node's and detcd's stack frames from a text, because they differ between versions. It also handles
