@@ -29,10 +29,10 @@ export default scenario({
     etcd: etcd({ members: 3 }),
     worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
   },
-  durationMs: 5000,
+  durationMs: 7000,
   *nemesis(nemesis) {
-    const { machine } = yield* nemesis.untilLog('charged');
-    nemesis.isolate(machine);
+    const charge = yield* nemesis.untilLog('invoice: 2');
+    nemesis.isolate(charge!.machine);
   },
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
 });

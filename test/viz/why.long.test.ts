@@ -22,34 +22,6 @@ function explanationOf(name: string, seed: string, bug: BugId): string {
     .join('\n');
 }
 
-it('a lost write is explained from the early acknowledgement to the leader that lacks it', () => {
-  const explanation = explanationOf('recorded-majority-crash', '14', 'respond-before-fsync');
-  expect(explanation).toMatch(
-    /(n\d) acknowledges entry (\d+) before its disk has it.*\1 crashes.*\1 starts again, without entry \2.*is elected, though its log ends before.*response to get/s,
-  );
-  expect(explanation, 'writes lost much earlier are omitted').toMatch(/^c\d gets the response to put/);
-});
-
-it.each([
-  [
-    'respond-before-fsync',
-    /acknowledges entry 4 while its disk still has [\d.]+ ms to go.*counts entry 4 as committed/s,
-  ],
-  [
-    'commit-earlier-term',
-    /counts entry 32 as committed.*votes for (n\d).*\1 is elected for term 7, without that entry/s,
-  ],
-  ['meta-before-data', /(n\d) crashes, and \d+ sectors .*\1 starts again.*\1 failed: backend/s],
-  [
-    'compaction-drops-tombstone',
-    /change of revision 3 is made.*compact to revision 3.*begins watch 1.*receives 1 event on/s,
-  ],
-  ['learner-refuses-vote', /the last leader, stops leading.*campaigns/s],
-  ['deposed-leader-revokes', /leads after (n\d).*its clock measures the leases.*\1 responds/s],
-] as const)('%s is explained by its own chain of causes', (bug, chain) => {
-  expect(explanationOf(`bug-${bug}`, '1', bug)).toMatch(chain);
-});
-
 /** One known bug for each check that catches at least one. */
 const byCheck = new Map(
   galleryForPage().exhibits.flatMap(({ id, check, script }) =>
@@ -72,7 +44,7 @@ it.for([...byCheck.values()])(
   },
 );
 
-it('if no pattern matches, the last fault is listed before the violation', () => {
+it('without an explanation, the last fault is listed before the violation', () => {
   expect(explanationOf('bug-heartbeat-commit-unclipped', '1', 'heartbeat-commit-unclipped')).toMatch(
     /^The last preceding fault: .*\nViolation: /,
   );

@@ -14,7 +14,7 @@ const originNames = ['v', 'build', 'digest'] as const;
 /** Returns a URL's parameters without view state. Two URLs with the same result show the same run. */
 export function runOfLink(address: URL): string {
   const params = linkParams(address);
-  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp']) params.delete(name);
+  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp', 'report']) params.delete(name);
   params.sort();
   return params.toString();
 }
@@ -22,22 +22,27 @@ export function runOfLink(address: URL): string {
 /** The URL parameters that ask for the timeline or something on top of it, rather than for the report. */
 const timelineNames = [...viewNames, 'cmp', 'stage', 'embed', 'lesson', 'bug'];
 
-/** Whether a URL opens a failing run's report. That is the default, if the run has an explanation. */
+/**
+ * Whether a URL opens a failing run's report. That is the default for a recorded run that has an explanation.
+ * A run that is simulated in the browser opens on its timeline, where it can be changed.
+ */
 export function isReportLink(address: URL): boolean {
   const params = linkParams(address);
-  return !timelineNames.some((name) => params.has(name));
+  return params.has('report') || ![...timelineNames, 'scenario', 'live'].some((name) => params.has(name));
 }
 
 /** Returns the fragment that opens the report of the run at `address`. */
 export function reportLink(address: URL): string {
   const params = new URLSearchParams(address.hash.slice(1));
   for (const name of timelineNames) params.delete(name);
+  params.set('report', 'on');
   return `#${params.toString()}`;
 }
 
 /** Returns the fragment that opens the timeline of the run at `address`, optionally with an event selected. */
 export function timelineLink(address: URL, window: TimeWindow, event?: number): string {
   const params = new URLSearchParams(reportLink(address).slice(1));
+  params.delete('report');
   params.set('from', String(Math.floor(window.startNs)));
   params.set('to', String(Math.ceil(window.endNs)));
   if (event !== undefined) params.set('sel', String(event));

@@ -1,4 +1,5 @@
 /** Formats the steps of an explanation. */
+import type { StructuredMessage } from '../../sim/base/message.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { Explanation, MessageFate, Step } from '../../sim/trace/explanation.ts';
 import { t, translatedMessage } from '../model/text.ts';
@@ -6,6 +7,14 @@ import { t, translatedMessage } from '../model/text.ts';
 /** Formats a virtual time to the millisecond, so that a column of times lines up. */
 export function formatStepTime(atNs: number): string {
   return `${(atNs / 1e9).toFixed(3)} s`;
+}
+
+const uuid = /\b([\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}\b/g;
+const longNumber = /(?<![\w.])\d{9,}(\d{6})\b/g;
+
+/** Translates a label, and shortens the ids in it. A step's details show them in full. */
+export function shortLabel(label: StructuredMessage): string {
+  return translatedMessage(label).replaceAll(uuid, '$1\u2026').replaceAll(longNumber, '\u2026$1');
 }
 
 /** Returns the indexes of the columns that a step involves. For a message, the sender's comes first. */
@@ -23,8 +32,8 @@ export function describePlace({ columns }: Explanation, step: Step): string {
 
 /** Describes what happened to a message that was sent at `sentNs`. Returns '' if it was simply delivered. */
 export function describeFate({ status, note, arrivedNs }: MessageFate, sentNs: number): string {
-  if (status === 'delivered') return '';
   if (note !== undefined) return translatedMessage(note);
+  if (status === 'delivered') return '';
   return arrivedNs === undefined
     ? t`never arrived`
     : t`arrived after ${formatShortDuration(arrivedNs - sentNs)}`;

@@ -3,7 +3,7 @@ import { extent, scaleLinear, select, symbol, symbolCircle, symbolTimes } from '
 import type { Explanation, FaultWindow } from '../../sim/trace/explanation.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { describeFaultDuration, formatStepTime } from './describe_step.ts';
+import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
 /** The faults of a run that was not shrunk can be many. The timeline lists all of them. */
 const listedMax = 6;
@@ -28,7 +28,7 @@ export function faultSummary(explanation: Explanation): HTMLElement {
         ' ',
         h(
           'span',
-          { class: 'quiet' },
+          { class: 'quiet fault-time' },
           `${t`at ${formatStepTime(fault.atNs)}`} ${describeFaultDuration(fault)}`,
         ),
       ),
@@ -54,16 +54,28 @@ export function faultSummary(explanation: Explanation): HTMLElement {
           'p',
           {},
           h('span', { class: 'quiet' }, t`First difference:`, ' '),
-          translatedMessage(passing.firstDifference.label),
+          shortLabel(passing.firstDifference.label),
         ),
     window === undefined
       ? null
       : h(
           'figure',
           { class: 'fault-window' },
-          h('figcaption', {}, translatedMessage(window.label)),
+          windowCaption(window),
           windowChart(window),
         ),
+  );
+}
+
+function windowCaption({ fromNs, toNs, trials, label }: FaultWindow): HTMLElement {
+  const [from, to] = [formatStepTime(fromNs), formatStepTime(toNs)];
+  const range = fromNs === toNs ? t`Fails with the fault at ${from}` : t`Fails with the fault at ${from} to ${to}`;
+  return h(
+    'figcaption',
+    { title: translatedMessage(label) },
+    range,
+    h('span', { class: 'quiet fault-time' }, ' ', t`(${trials.length} replays)`),
+    h('span', { class: 'unseen' }, `. ${translatedMessage(label)}`),
   );
 }
 

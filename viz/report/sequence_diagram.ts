@@ -8,13 +8,14 @@
 import { scalePoint, select, type Selection } from 'd3';
 import type { Explanation, MessageFate, MessageStep, Step } from '../../sim/trace/explanation.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
-import { t, translatedMessage } from '../model/text.ts';
+import { t } from '../model/text.ts';
 import {
   columnsOf,
   describeFate,
   describeFaultDuration,
   describePlace,
   formatStepTime,
+  shortLabel,
 } from './describe_step.ts';
 import { type ReportRow, reportRows } from './rows.ts';
 
@@ -217,12 +218,12 @@ export class SequenceDiagram {
 
 /** Renders a step's label. A message's is followed by its response and by what the network did. */
 function textOf(step: Step): Child[] {
-  const text = h('bdi', { class: 'step-text' }, translatedMessage(step.label));
+  const text = h('bdi', { class: 'step-text' }, shortLabel(step.label));
   if (step.kind === 'fault')
     return [text, ' ', h('span', { class: 'step-duration' }, describeFaultDuration(step))];
   if (step.kind !== 'message') return [text];
   const note = (fate: MessageFate): Child =>
-    fate.status === 'delivered'
+    describeFate(fate, step.atNs) === ''
       ? null
       : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate, step.atNs)}`);
   const { reply } = step;
@@ -230,7 +231,7 @@ function textOf(step: Step): Child[] {
   return [
     text,
     note(step.fate),
-    h('span', { class: 'step-reply' }, ' \u21d2 ', h('bdi', {}, translatedMessage(reply.label))),
+    h('span', { class: 'step-reply' }, ' \u21d2 ', h('bdi', {}, shortLabel(reply.label))),
     note(reply.fate),
   ];
 }

@@ -38,7 +38,7 @@ function outcomeOf({ faults }: Explanation, step: Step): HTMLElement[] {
   }
   if (step.kind !== 'message') return [];
   const arrival = (fate: MessageFate): string =>
-    fate.status === 'delivered'
+    describeFate(fate, step.atNs) === ''
       ? t`arrived after ${formatShortDuration((fate.arrivedNs ?? step.atNs) - step.atNs)}`
       : describeFate(fate, step.atNs);
   if (step.reply === undefined) return [line(arrival(step.fate), `step-fate ${step.fate.status}`)];

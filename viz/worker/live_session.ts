@@ -9,7 +9,7 @@ import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
-import { requestOf, SpecError } from './requests.ts';
+import { explained, requestOf, SpecError } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
 /**
@@ -121,7 +121,7 @@ export class LiveSession {
       throw new MessageError(
         msg('viewer/replay-diverged', 'the replay diverged from the live run: this is a determinism bug'),
       );
-    return file;
+    return explained(this.request, file);
   }
 
   private state(done: number): LiveState {

@@ -9,6 +9,7 @@ import { allScenarios, findScenario } from '../../scenarios/catalogue.ts';
 import { describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
+import { explainRun } from '../../sim/explain/explain.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { isEtcdService } from '../../sim/services/etcd/service.ts';
@@ -194,4 +195,9 @@ export function galleryForPage(): Gallery {
 
 function exhibitScript({ scenario, seed, schedule }: BugScript): ExhibitScript {
   return { scenario: scenario.name, seed, schedule };
+}
+
+/** Explains a failing run. The user is waiting, so it skips the replays that look for a passing run. */
+export function explained(request: RunRequest, file: RunFile): RunFile {
+  return explainRun(request, file, { replays: 0 });
 }

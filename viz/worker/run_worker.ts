@@ -9,7 +9,7 @@ import { buffersOf } from '../model/load_protocol.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
 import { MemberInspector } from './inspect_member.ts';
-import { entryOf, galleryForPage, nearestPassing, requestOf, viewerScenarios } from './requests.ts';
+import { entryOf, explained, galleryForPage, nearestPassing, requestOf, viewerScenarios } from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
@@ -119,9 +119,9 @@ function postResult(file: RunFile): void {
 }
 
 function run(spec: RunRequest): void {
-  postResult(
-    runScenario(requestOf(spec), (nowNs, endNs) => {
-      post({ type: 'progress', virtualMs: nowNs / 1e6, durationMs: endNs / 1e6, events: 0 });
-    }),
-  );
+  const request = requestOf(spec);
+  const file = runScenario(request, (nowNs, endNs) => {
+    post({ type: 'progress', virtualMs: nowNs / 1e6, durationMs: endNs / 1e6, events: 0 });
+  });
+  postResult(explained(request, file));
 }
