@@ -117,33 +117,42 @@ describePage('the report of a failing run', (stage) => {
     expect(await find(page, 'worker.ts')).toMatch(/worker\.ts:\d+/);
   });
 
-  it('shows the source, request and response of a step, and is used by keyboard', { timeout: runsMs }, async () => {
-    const page = await open('./lost-response.ts');
-    expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
-    expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
-    for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
-    const seen: string[] = [];
-    for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
-      seen.push(await text(page, '.step-details'));
-      await page.keyboard.press('ArrowDown');
-    }
-    expect(seen.join('\n')).toMatch(/buyer\.mjs:6.*REQUEST-BODY.*REQUEST-HEADER.*RESPONSE-BODY/);
-    expect(seen.at(-1)).toContain('scenario/check');
-    await page.keyboard.press('ArrowRight');
-    expect(await text(page, '.step-where')).toContain('passing run');
-  });
+  it(
+    'shows the source, request and response of a step, and is used by keyboard',
+    { timeout: runsMs },
+    async () => {
+      const page = await open('./lost-response.ts');
+      expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
+      expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
+      for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
+      const seen: string[] = [];
+      for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
+        seen.push(await text(page, '.step-details'));
+        await page.keyboard.press('ArrowDown');
+      }
+      expect(seen.join('\n')).toMatch(/buyer\.mjs:6.*REQUEST-BODY.*REQUEST-HEADER.*RESPONSE-BODY/);
+      expect(seen.at(-1)).toContain('scenario/check');
+      await page.keyboard.press('ArrowRight');
+      expect(await text(page, '.step-where')).toContain('passing run');
+    },
+  );
 
   it('leads to a timeline that fits its steps and has nothing of Raft', { timeout: runsMs }, async () => {
     const page = await open('./lost-response.ts');
     await page.getByRole('link', { name: 'In the timeline' }).press('Enter');
     await page.waitForSelector('rect.selection');
     expect(await text(page, '.event-description')).toContain('item: 2');
-    expect(await text(page, '.legend, .gutter, .below, .inspector')).not.toMatch(/follower|term|vote|snapshot|fsync|commit|by key/);
+    expect(await text(page, '.legend, .gutter, .below, .inspector')).not.toMatch(
+      /follower|term|vote|snapshot|fsync|commit|by key/,
+    );
 
     const call = await find(page, 'kind:invoke item":2');
     expect(call).toMatch(/timeout.*request reached counter after.*buyer\.mjs:6.*REQUEST-BODY/);
     await drawn(page);
-    const [frame, row] = [await page.locator('rect.selection').boundingBox(), await page.locator('.lane-label', { hasText: 'calls' }).boundingBox()];
+    const [frame, row] = [
+      await page.locator('rect.selection').boundingBox(),
+      await page.locator('.lane-label', { hasText: 'calls' }).boundingBox(),
+    ];
     expect(Math.abs((frame?.y ?? 0) - (row?.y ?? Infinity))).toBeLessThan(5);
 
     await page.getByRole('button', { name: 'Show it', exact: true }).click();
@@ -199,28 +208,39 @@ describePage('the report of a failing run', (stage) => {
     { colorScheme: 'dark', ...phone },
   ] as const;
 
-  it.for(screens)('is accessible in $colorScheme at $width px', { timeout: runsMs }, async ({ colorScheme, ...size }) => {
-    const page = await open('./lost-response.ts');
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize(size);
-    await page.reload();
-    await page.locator('.step.failing.is-message').first().click();
-    expect(await page.getAttribute('html', 'data-theme')).toBe(colorScheme);
-    expect((await page.locator('.step-head').boundingBox())?.y).toBeLessThan(size.height);
-    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
-  });
+  it.for(screens)(
+    'is accessible in $colorScheme at $width px',
+    { timeout: runsMs },
+    async ({ colorScheme, ...size }) => {
+      const page = await open('./lost-response.ts');
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize(size);
+      await page.reload();
+      await page.locator('.step.failing.is-message').first().click();
+      expect(await page.getAttribute('html', 'data-theme')).toBe(colorScheme);
+      expect((await page.locator('.step-head').boundingBox())?.y).toBeLessThan(size.height);
+      expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+    },
+  );
 
-  it.for(screens)('is linked from an index that is accessible in $colorScheme at $width px', async ({ colorScheme, ...size }) => {
-    const runs = join(stage.files.folder, 'runs');
-    const report = stage.files.write('a #1.html', '<title>found</title>');
-    for (const status of ['passed', 'inconclusive', 'failed'] as const)
-      recordOutcome(runs, { path: report, name: status, occurrence: 1 }, { status, summary: hostile, report });
-    const { page } = await stage.browser.open(pathToFileURL(join(runs, 'index.html')).href);
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize(size);
-    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
-    await page.getByRole('link', { name: 'failed' }).click();
-    expect(await page.title()).toBe('found');
-    await page.close();
-  });
+  it.for(screens)(
+    'is linked from an index that is accessible in $colorScheme at $width px',
+    async ({ colorScheme, ...size }) => {
+      const runs = join(stage.files.folder, 'runs');
+      const report = stage.files.write('a #1.html', '<title>found</title>');
+      for (const status of ['passed', 'inconclusive', 'failed'] as const)
+        recordOutcome(
+          runs,
+          { path: report, name: status, occurrence: 1 },
+          { status, summary: hostile, report },
+        );
+      const { page } = await stage.browser.open(pathToFileURL(join(runs, 'index.html')).href);
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize(size);
+      expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+      await page.getByRole('link', { name: 'failed' }).click();
+      expect(await page.title()).toBe('found');
+      await page.close();
+    },
+  );
 });

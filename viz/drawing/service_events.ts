@@ -11,7 +11,9 @@ const centerOf = (row: Row): number => row.y + 9;
 
 function eventsOn({ model, window }: Frame, row: Row): ServiceEvent[] {
   const all = model.info.detail?.serviceEvents ?? [];
-  return all.filter(({ lane, atNs }) => lane === row.lane.id && atNs >= window.startNs && atNs <= window.endNs);
+  return all.filter(
+    ({ lane, atNs }) => lane === row.lane.id && atNs >= window.startNs && atNs <= window.endNs,
+  );
 }
 
 /** Draws the visible service events. A label is cut off where the next event begins. */
@@ -27,7 +29,12 @@ export function drawServiceEvents(frame: Frame): void {
       const text = room < labelWidthMin ? '' : fitText(translatedMessage(label), room, measure);
       context.fillStyle = palette.background;
       if (text !== '') context.fillRect(x, y - 7, measure(text) + 3 * radius, 14);
-      Object.assign(context, { font: labelFont, fillStyle: palette.ink, textAlign: 'left', textBaseline: 'middle' });
+      Object.assign(context, {
+        font: labelFont,
+        fillStyle: palette.ink,
+        textAlign: 'left',
+        textBaseline: 'middle',
+      });
       context.fillText(text, x + 2 * radius, y + 0.5);
       context.beginPath();
       context.moveTo(x, y - radius);

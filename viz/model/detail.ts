@@ -36,7 +36,9 @@ export function searchableDetail({ info: { detail, explanation } }: RunModel): R
     for (const payload of [request, response])
       add(Number(event), payload?.title, payload?.body, ...(payload?.headers?.flat() ?? []));
   }
-  for (const { event, label } of detail?.serviceEvents ?? []) add(event, label.message, translatedMessage(label));
-  for (const { events, label } of explanation?.steps ?? []) add(events[0] ?? -1, label.message, translatedMessage(label));
+  for (const { event, label } of detail?.serviceEvents ?? [])
+    add(event, label.message, translatedMessage(label));
+  for (const { events, label } of explanation?.steps ?? [])
+    add(events[0] ?? -1, label.message, translatedMessage(label));
   return texts;
 }

@@ -35,11 +35,7 @@ const effectsMax = 24;
 const siblingsMax = 8;
 
 /** Renders all sections for the selected event. */
-export function eventPanel(
-  session: Session,
-  go: (event: number) => void,
-  inside: HTMLElement,
-): Child[] {
+export function eventPanel(session: Session, go: (event: number) => void, inside: HTMLElement): Child[] {
   const { model, selected: event } = session;
   const { trace } = model;
   const operation = operationOf(session, event);
@@ -106,14 +102,23 @@ function serviceSection({ model }: Session, event: number): HTMLElement | null {
 }
 
 /** Describes what the network did with a call's request and response, if that was captured. */
-function deliveryFacts({ model }: Session, { invokeEvent, startNs }: Operation): (readonly [string, string])[] {
+function deliveryFacts(
+  { model }: Session,
+  { invokeEvent, startNs }: Operation,
+): (readonly [string, string])[] {
   const { to, requestFate, responseFate } = detailOf(model, invokeEvent) ?? {};
   if (to === undefined || requestFate === undefined) return [];
   const name = laneName(model, to);
   const after = ({ arrivedNs = startNs }: MessageFate): string => formatShortDuration(arrivedNs - startNs);
-  const request = requestFate.status === 'delivered' ? t`reached ${name} after ${after(requestFate)}` : t`to ${name}: ${describeFate(requestFate, startNs)}`;
+  const request =
+    requestFate.status === 'delivered'
+      ? t`reached ${name} after ${after(requestFate)}`
+      : t`to ${name}: ${describeFate(requestFate, startNs)}`;
   if (responseFate === undefined) return [[t`request`, request]];
-  const response = responseFate.status === 'delivered' ? t`answered by ${name} after ${after(responseFate)}` : t`from ${name}: ${describeFate(responseFate, startNs)}`;
+  const response =
+    responseFate.status === 'delivered'
+      ? t`answered by ${name} after ${after(responseFate)}`
+      : t`from ${name}: ${describeFate(responseFate, startNs)}`;
   return [
     [t`request`, request],
     [t`response`, response],

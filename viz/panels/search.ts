@@ -218,7 +218,10 @@ export class Finder {
       let all = true;
       for (let i = 0; i < words.length && all; i++) {
         const word = words[i] as WordHits;
-        all = word.kinds[kind] === 1 || word.lanes[lanes[event] as number] === 1 || word.events?.has(event) === true;
+        all =
+          word.kinds[kind] === 1 ||
+          word.lanes[lanes[event] as number] === 1 ||
+          word.events?.has(event) === true;
         if (all) continue;
         const row = messages.rowOfEvent[event] as number;
         all =

@@ -56,9 +56,13 @@ export function whyPanel(session: Session): HTMLElement {
 /** Returns the events that explain a violation, in time order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
   const { explanation } = model.info;
-  const isExplained = explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs;
+  const isExplained =
+    explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs;
   const causes = isExplained
-    ? explanation.steps.map((step) => ({ event: step.events[0] ?? -1, description: describeStep(explanation, step) }))
+    ? explanation.steps.map((step) => ({
+        event: step.events[0] ?? -1,
+        description: describeStep(explanation, step),
+      }))
     : citedBy(model, violation);
   return causes.filter(({ event }) => event >= 0 && event < model.trace.length);
 }
@@ -71,7 +75,10 @@ function citedBy(model: RunModel, violation: Violation): Cause[] {
     .filter((event) => event >= 0 && event < trace.length)
     .map((event) => ({
       event,
-      description: trace.kinds[event] === Kind.violation ? t`Violation: ${violation.id}` : describeTraceEvent(model, event),
+      description:
+        trace.kinds[event] === Kind.violation
+          ? t`Violation: ${violation.id}`
+          : describeTraceEvent(model, event),
     }));
   const fault = flags.findLast(({ kind, atNs }) => kind === 'fault' && atNs <= violation.atNs);
   if (fault !== undefined) {

@@ -58,18 +58,14 @@ export function faultSummary(explanation: Explanation): HTMLElement {
         ),
     window === undefined
       ? null
-      : h(
-          'figure',
-          { class: 'fault-window' },
-          windowCaption(window),
-          windowChart(window),
-        ),
+      : h('figure', { class: 'fault-window' }, windowCaption(window), windowChart(window)),
   );
 }
 
 function windowCaption({ fromNs, toNs, trials, label }: FaultWindow): HTMLElement {
   const [from, to] = [formatStepTime(fromNs), formatStepTime(toNs)];
-  const range = fromNs === toNs ? t`Fails with the fault at ${from}` : t`Fails with the fault at ${from} to ${to}`;
+  const range =
+    fromNs === toNs ? t`Fails with the fault at ${from}` : t`Fails with the fault at ${from} to ${to}`;
   return h(
     'figcaption',
     { title: translatedMessage(label) },

@@ -9,7 +9,14 @@ import { buffersOf } from '../model/load_protocol.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
 import { MemberInspector } from './inspect_member.ts';
-import { entryOf, explained, galleryForPage, nearestPassing, requestOf, viewerScenarios } from './requests.ts';
+import {
+  entryOf,
+  explained,
+  galleryForPage,
+  nearestPassing,
+  requestOf,
+  viewerScenarios,
+} from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
