@@ -45,6 +45,7 @@ import { oneEntryAtATime } from './one_entry_at_a_time.ts';
 import { oneKindOfMessage } from './one_kind_of_message.ts';
 import { oneWayLink } from './one_way_link.ts';
 import { openLoop } from './open_loop.ts';
+import { overwrittenWrites } from './overwritten_writes.ts';
 import { pausedLeader } from './paused_leader.ts';
 import { powerFailure } from './power_failure.ts';
 import { quota } from './quota.ts';
@@ -152,6 +153,7 @@ const scenarios: readonly EtcdScenario[] = [
   hostileRequests,
   autoCompaction,
   carelessOperators,
+  overwrittenWrites,
 ];
 
 /** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */

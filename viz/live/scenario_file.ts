@@ -175,6 +175,7 @@ export const registerLoads: Readonly<Record<string, Readonly<Record<string, numb
   'one-entry-at-a-time': { pauseMeanMs: 120 },
   'one-kind-of-message': { get: 60, pauseMeanMs: 30 },
   'one-way-link': {},
+  'overwritten-writes': {},
   'paused-leader': { get: 60 },
   'power-failure': { pauseMeanMs: 20 },
   'replaced-machines': {},

@@ -295,12 +295,12 @@ export class Database {
   }
 
   /**
-   * Checks that each page is exactly one of: in use, free, or pending release. Throws AssertionError and
-   * BackendError.
+   * Checks that each page is exactly one of: in use, free, or pending release, and that no branch has a stale
+   * key. Throws AssertionError and BackendError.
    */
   audit(): void {
     const { meta, pages, freelist } = this.state;
-    const used = walkPages(meta, (pageId) => pages.page(pageId).bytes());
+    const used = walkPages(meta, (pageId) => pages.page(pageId).bytes(), { exactSeparators: true });
     for (const id of [...freelist.freePages(), ...freelist.waitingPages()]) {
       assert(used[id] === 0, `page ${id} is in use and free, or free twice`);
       used[id] = 1;

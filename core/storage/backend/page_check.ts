@@ -22,9 +22,12 @@ import { bucketFlag, bucketHeaderBytes, decodeBucketHeader, elementBytes, PageVi
 /**
  * Checks every page reachable from `meta` with `checkPage`. Returns a map from page number to 1 (in use) or 0
  * (free). Throws BackendError for a page that is corrupt or referenced twice.
+ *
+ * With `exactSeparators`, each key of a branch must also equal its child's first key. A lookup tolerates a
+ * lower one, but bbolt finds a node in its parent by that key when it rewrites the node.
  */
-export function walkPages(meta: Meta, read: PageReader): Uint8Array {
-  const walk = new PageWalker(meta, read);
+export function walkPages(meta: Meta, read: PageReader, { exactSeparators = false } = {}): Uint8Array {
+  const walk = new PageWalker(meta, read, exactSeparators);
   walk.tree(meta.root, noBounds, true);
   if (meta.freelist !== null) {
     const listed = decodeFreelistPage(walk.take(meta.freelist), meta.freelist);
@@ -50,8 +53,10 @@ class PageWalker {
   readonly used: Uint8Array;
   private readonly meta: Meta;
   private readonly read: PageReader;
+  private readonly exactSeparators: boolean;
 
-  constructor(meta: Meta, read: PageReader) {
+  constructor(meta: Meta, read: PageReader, exactSeparators: boolean) {
+    this.exactSeparators = exactSeparators;
     this.meta = meta;
     this.read = read;
     this.used = new Uint8Array(meta.highWater);
@@ -84,6 +89,8 @@ class PageWalker {
     if (depth > treeDepthMax)
       throw new BackendError('corruptPage', pageId, `a tree of at most ${treeDepthMax} levels`, 'more');
     const view = checkPage(this.take(pageId), pageId, bounds);
+    if (this.exactSeparators && bounds.low !== undefined && view.key(0) !== bounds.low)
+      throw new BackendError('corruptPage', pageId, "the parent's key as its first key", 'a higher key');
     if (view.leaf) return this.buckets(view, pageId, top);
     for (let index = 0; index < view.count; index++) {
       const high = index + 1 < view.count ? view.key(index + 1) : bounds.high;

@@ -1017,9 +1017,8 @@ class MaintenanceChecker {
     this.sinceNs = new Map();
     for (const process of healthy) {
       const { number, member, incarnation, disk, config } = process;
-      // Skip a member whose disk is still finishing a slow sync. Also skip one whose disk was affected by a
-      // fault, because that disk may hold arbitrary files.
-      if (member === null || disk.busyUntilNs > nowNs + pollIntervalNs || disk.faultsHit > 0) continue;
+      // A disk that was affected by a fault may hold arbitrary files.
+      if (member === null || disk.faultsHit > 0) continue;
       invariants.checkCounts.maintenance++;
       invariants.audit.check(member, config, process.tokenHolders);
       const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
@@ -1076,7 +1075,9 @@ class ClusterHealth {
     const { members } = cluster;
     this.healthy = cluster.processes.filter(({ number, serves, clock, disk }) => {
       const { syncMinNs, syncMeanNs } = disk.latency;
-      const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled;
+      // Syncs that were queued while the disk was slow still take their time.
+      const hasBacklog = disk.busyUntilNs > scheduler.nowNs + pollIntervalNs;
+      const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled && !hasBacklog;
       const isGood = isFast && isFaultless(disk.faults);
       return serves && clock.isTrue && isGood && members.includes(number);
     });

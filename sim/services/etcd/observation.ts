@@ -5,7 +5,8 @@
  *
  * At risky points it also tests crash recovery: it simulates a power loss on a copy of the disk and boots
  * from that copy, without affecting the run. This happens after a snapshot becomes durable, after the log's
- * tail is replaced, after a clean stop, and during a snapshot or a defragmentation.
+ * tail is replaced and again when the new tail is applied, after a clean stop, and during a snapshot or a
+ * defragmentation. Half of these tests also tear a meta page of the backend.
  */
 import { AssertionError } from '../../../core/base/assert.ts';
 import { crc32c } from '../../../core/base/crc32c.ts';
@@ -21,7 +22,7 @@ import {
 } from '../../../core/raft/entry.ts';
 import type { Configuration } from '../../../core/raft/membership.ts';
 import { entryRequests, isStorageError } from '../../../core/server/apply.ts';
-import { bootMember, walDirectory } from '../../../core/server/boot.ts';
+import { bootMember, dbPath, walDirectory } from '../../../core/server/boot.ts';
 import { type FailpointSite, failpointSites, type MemberConfig } from '../../../core/server/config.ts';
 import type { Member } from '../../../core/server/member.ts';
 import {
@@ -33,6 +34,7 @@ import {
 import { type EtcdPorts, Tokens } from '../../../core/server/ports.ts';
 import type { ClusterMember } from '../../../core/server/state.ts';
 import { ConsistentIndex } from '../../../core/storage/backend/backend.ts';
+import { metaSlot, newestMeta, pageHeaderBytes } from '../../../core/storage/backend/page.ts';
 import { parseSegmentName } from '../../../core/storage/wal/record.ts';
 import { Kind, type RoleName, roleNames } from '../../trace/kinds.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
@@ -164,6 +166,8 @@ export class Observation implements MemberObserver {
   private isRestored = false;
   /** Whether the member overwrote existing log entries while handling the current input. */
   private hasReplacedTail = false;
+  /** The first overwritten index that the member has not applied yet, or Infinity. */
+  private replacedIndex = Infinity;
   /** Whether the member appended log entries while handling the current input. */
   private hasAppended = false;
   private lastSite: FailpointSite | null = null;
@@ -191,6 +195,16 @@ export class Observation implements MemberObserver {
     this.hasFoundLog = false;
     const { number, syncsDone } = this.process;
     this.world.invariants.ordering.onLogUsed(number, logUses[use], syncsDone.log > this.logSyncsAtStart);
+  }
+
+  /** Called when the member acknowledges its log up to `index` to the leader of `leaderTerm`. */
+  onAcknowledged(leaderTerm: number, index: number): void {
+    this.onLogUsed('acknowledge');
+    const { member, number } = this.process;
+    // In a later term, the entry may have been replaced while the acknowledgement waited for the disk.
+    const term = member?.term === leaderTerm ? member.termAt(index) : 0;
+    const { logs, ordering } = this.world.invariants;
+    if (term > 0 && !logs.hasAppended(number, index, term)) ordering.onUnwrittenAcknowledged(number, index);
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
@@ -226,6 +240,7 @@ export class Observation implements MemberObserver {
     if (first.index <= this.appendedIndex) {
       world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
       this.hasReplacedTail = true;
+      this.replacedIndex = Math.min(this.replacedIndex, first.index);
     }
     this.appendedIndex = first.index + entries.length - 1;
     world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
@@ -516,6 +531,10 @@ export class Observation implements MemberObserver {
     if (this.snapshotEvent === 'has saved a snapshot') this.checkLogCompacted(member);
     if (this.snapshotEvent !== null) this.testCrashRecovery(member, this.snapshotEvent);
     if (this.hasReplacedTail) this.testCrashRecovery(member, 'has replaced the end of its log');
+    else if (member.appliedIndex >= this.replacedIndex) {
+      this.replacedIndex = Infinity;
+      this.testCrashRecovery(member, 'has applied a replacing entry');
+    }
     if (this.isRestored && process.disk.faultsHit === 0)
       world.invariants.audit.check(member, process.config, process.tokenHolders);
     this.hasReplacedTail = this.hasAppended = this.isRestored = false;
@@ -591,20 +610,27 @@ export class Observation implements MemberObserver {
   }
 
   private bootAfterPowerLoss(
-    { appliedIndex, failed, stopped, state }: Member,
+    member: Member,
     action: StructuredMessage,
     mode: CrashMode,
     random: RandomStream,
   ): void {
     const { world, process, snapshotIndex } = this;
+    const { appliedIndex, failed, stopped, state } = member;
     if (failed || state === null || process.disk.faultsHit > 0) return;
     const disk = diskAfterCrash(process.disk, mode, random);
+    if (random.fork('meta').chance(1, 2)) tearSpareMeta(disk);
     const config = { ...process.config, bugs: process.startedWith };
     const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
     const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
     const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
     world.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
-    if (typeof found !== 'string') this.matchRecoveredLog(found.snapshotTerm, found.entries);
+    if (typeof found === 'string') return;
+    this.matchRecoveredLog(found.snapshotTerm, found.entries);
+    const other = found.entries.find(
+      ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
+    );
+    if (other !== undefined) world.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
   }
 
   /**
@@ -710,6 +736,7 @@ const crashPoints = {
   'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),
   'has stopped cleanly': msg('storage/stopped-cleanly', 'has stopped cleanly'),
   'has replaced the end of its log': msg('storage/replaced-tail', 'has replaced the end of its log'),
+  'has applied a replacing entry': msg('storage/applied-replacement', 'has applied an entry that replaced another'),
 };
 
 const logUses = {
@@ -717,6 +744,24 @@ const logUses = {
   acknowledge: msg('storage/acknowledges-entries', 'acknowledges entries'),
   vote: msg('storage/votes', 'votes'),
 };
+
+/**
+ * Damages the backend's older meta page, as a power loss can while the next commit overwrites it: the page has
+ * a higher transaction id, and the old root and checksum. Only the checksum keeps a boot from choosing it.
+ */
+function tearSpareMeta(disk: VirtualDisk): void {
+  const txidOffset = pageHeaderBytes + 48;
+  const metasBytesMax = 2 * 65_536;
+  const size = disk.sizeBytes(dbPath);
+  if (size < 0) return;
+  try {
+    const { txid, pageBytes } = newestMeta(disk.read(dbPath, 0, Math.min(size, metasBytesMax)));
+    disk.flipBit(dbPath, (metaSlot(txid + 1) * pageBytes + txidOffset) * 8 + 30);
+  } catch (error) {
+    // The boot reports a file without a valid meta page.
+    if (!isStorageError(error)) throw error;
+  }
+}
 
 type BootResult = RecoveredState & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
 

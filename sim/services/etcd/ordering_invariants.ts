@@ -426,6 +426,16 @@ export class OrderingInvariants {
     );
   }
 
+  /** Called when a member acknowledges an entry that it never passed to its WAL. */
+  onUnwrittenAcknowledged(member: number, index: number): void {
+    const description = msg(
+      'storage/acknowledges-unwritten',
+      '{member} acknowledges entry {index}, which it has not written to its log',
+      { member: this.nameOf(member), index },
+    );
+    this.report('logFirst', description, [member]);
+  }
+
   onApply(member: number, index: number, isDurable: boolean): void {
     this.checkCounts.logFirst++;
     if (!isDurable)
@@ -536,6 +546,16 @@ export class OrderingInvariants {
           { ...context, consistentIndex: found.consistentIndex, expected: expected.consistentIndex },
         ),
       );
+  }
+
+  /** Called when a crash recovery test finds another entry in the log than the one that the member applied. */
+  onRecoveredOtherEntry(member: number, action: StructuredMessage, index: number): void {
+    const description = msg(
+      'storage/recovery-replaces-entry',
+      '{member} {action}, but after a power loss its entry {index} would not be the one that it has applied',
+      { member: this.nameOf(member), action, index },
+    );
+    this.report('bootableDisk', description, [member]);
   }
 
   /**

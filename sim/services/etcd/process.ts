@@ -641,7 +641,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { invariants } = this.world;
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
-      this.observation.onLogUsed('acknowledge');
+      this.observation.onAcknowledged(message.term, index);
       invariants.onAppendAcknowledged(this.number, index, this.requireMember().termAt(index));
       if (index > this.requireMember().commitIndex)
         invariants.ordering.onAcknowledged(this.number, message.term, index);

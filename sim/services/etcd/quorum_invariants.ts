@@ -226,6 +226,12 @@ export class DurableLogs {
     return this.forgives(member);
   }
 
+  /** Whether the member has passed this entry to its WAL, synced or not, or has a snapshot that covers it. */
+  hasAppended(member: number, index: number, term: number): boolean {
+    const log = this.log(member);
+    return index <= log.snapshotIndex || log.terms[index] === term;
+  }
+
   quorumHolds({ voters, outgoing }: Voters, index: number, term: number): boolean {
     return this.majorityHolds(voters, index, term) && this.majorityHolds(outgoing, index, term);
   }
