@@ -31,6 +31,7 @@ for the cases' names, such as "classic/" or "qos2|framing".
   --rate      try all the seeds, and count those that show the bug
   --twins N   run each fixed twin on N seeds: any failure is a false positive (default 0)
   --shrink    shrink the first failure, and count the faults that remain
+  --scripted  use the fault script of each case that has one, which shows that its bug is real
   --out FILE  write the results as JSON
   --list      only list the cases
 
@@ -47,6 +48,7 @@ function parseOptions() {
     out: text,
     rate: flag,
     shrink: flag,
+    scripted: flag,
     list: flag,
     help: flag,
   };
@@ -82,7 +84,7 @@ function failureOf(seed, { violations: [first], checks }) {
   return { seed, id: id ?? 'inconclusive', message };
 }
 
-function measureBug({ default: scenario, isExpected }, { seeds, from, rate, shrink: shrinks }) {
+function measureBug(scenario, isExpected, { seeds, from, rate, shrink: shrinks }) {
   const showsBug = (result) => result.violations.some((violation) => isExpected(violation, result));
   const measured = { seedsTried: 0, failingSeeds: [], otherFailures: [] };
   const startSeconds = cpuSeconds();
@@ -103,8 +105,7 @@ function measureBug({ default: scenario, isExpected }, { seeds, from, rate, shri
   return { ...measured, shrunkFaults: faults.length, shrunkSteps: shrunk.steps };
 }
 
-function measureTwin({ variant }, { twins, from }) {
-  const scenario = variant(true);
+function measureTwin(scenario, { twins, from }) {
   const falsePositives = [];
   for (let seed = from; seed < from + twins; seed++) {
     const result = run(scenario, { seed });
@@ -154,8 +155,10 @@ const results = [];
 print(columns('', 'seeds to', 'CPU s to', 'failing', 'faults when', 'false'));
 print(columns('case', 'failure', 'failure', 'seeds', 'shrunk', 'positives'));
 for (const name of names) {
-  const definition = await import(pathToFileURL(join(here, name, 'buggy.mjs')).href);
-  const result = { name, ...measureBug(definition, options), ...measureTwin(definition, options) };
+  const { variant, isExpected, script } = await import(pathToFileURL(join(here, name, 'buggy.mjs')).href);
+  if (options.scripted && script === undefined) continue;
+  const [buggy, fixed] = [false, true].map((isFixed) => ({ ...variant(isFixed), ...(options.scripted && { nemesis: script }) }));
+  const result = { name, ...measureBug(buggy, isExpected, options), ...measureTwin(fixed, options) };
   results.push(result);
   printResult(result, options);
 }

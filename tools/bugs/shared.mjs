@@ -4,7 +4,9 @@
  *     buggy.mjs   exports the buggy scenario by default, `variant(isFixed)` and `isExpected(violation, run)`
  *     fixed.mjs   exports the twin, in which the bug is fixed
  *
- * No case has a nemesis of its own. A program is its own twin if its environment has FIXED=1. It logs `ok`
+ * Every scenario has the default nemesis. buggy.mjs may also export a fault `script` that exposes its bug.
+ *
+ * A program is its own twin if its environment has FIXED=1. It logs `ok`
  * when it has done some work, and `wrong` when it sees the symptom of its bug.
  */
 import { basename } from 'node:path';

@@ -1,0 +1,14 @@
+import { defineCase, logsAfterFaults, serverAndClient } from '../../shared.mjs';
+
+export const isExpected = ({ id }) => id === 'eventually/reports-arrive';
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: serverAndClient(program),
+  eventually: { 'reports-arrive': logsAfterFaults('ok') },
+}));
+export default variant(false);
+
+export function* script(nemesis) {
+  yield* nemesis.sleep(2000);
+  DNSFAIL
+  yield* nemesis.bounce('client', 100);
+}

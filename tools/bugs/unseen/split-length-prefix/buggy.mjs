@@ -1,0 +1,13 @@
+import { defineCase, nothingWrong, serverAndClient, throws } from '../../shared.mjs';
+
+export const isExpected = throws('RangeError');
+export const variant = defineCase(import.meta.url, (program) => ({
+  machines: serverAndClient(program),
+  check: nothingWrong,
+}));
+export default variant(false);
+
+export function* script(nemesis) {
+  yield* nemesis.sleep(2000);
+  SEGMENT
+}
