@@ -11,11 +11,11 @@ interface CaseResult {
   readonly falsePositives: readonly unknown[];
 }
 
-function measure(name: string, seeds: number, twinSeeds: number): CaseResult {
+function measure(name: string, seeds: number, twinSeeds: number, ...options: string[]): CaseResult {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-bugs-'));
   try {
     const out = join(folder, 'results.json');
-    const args = [`^${name}$`, '--seeds', String(seeds), '--twins', String(twinSeeds), '--out', out];
+    const args = [`^${name}$`, '--seeds', String(seeds), '--twins', String(twinSeeds), '--out', out, ...options];
     const { stdout, stderr } = spawnSync(process.execPath, [join(root, 'tools/bugs/main.mjs'), ...args], {
       encoding: 'utf8',
     });
@@ -46,6 +46,12 @@ it.each<[name: string, seeds: number, twinSeeds: number]>([
   ['systems/head-passes-early', 50, 0],
 ])('%s is found within %i seeds, and its twin passes %i', (name, seeds, twinSeeds) => {
   const { failingSeeds, falsePositives } = measure(name, seeds, twinSeeds);
+  expect(falsePositives).toEqual([]);
+  expect(failingSeeds).toHaveLength(1);
+});
+
+it.each(casesOf('unseen'))('the fault script of %s exposes its bug, and spares its twin', (name) => {
+  const { failingSeeds, falsePositives } = measure(name, 5, 5, '--scripted');
   expect(falsePositives).toEqual([]);
   expect(failingSeeds).toHaveLength(1);
 });

@@ -165,6 +165,8 @@ for (const name of names) {
 const found = results.filter(({ failingSeeds }) => failingSeeds.length > 0).length;
 const falsePositives = results.flatMap((result) => result.falsePositives).length;
 if (options.seeds > 0) print(`found ${found} of ${results.length} within ${options.seeds} seeds`);
+if (found === 1 && results.length === 1 && !options.scripted)
+  print(`reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${results[0].failingSeeds[0]}`);
 if (options.twins > 0) print(`${falsePositives} false positives in ${options.twins} seeds of each twin`);
 if (options.out !== undefined) {
   mkdirSync(dirname(options.out), { recursive: true });

@@ -9,6 +9,6 @@ export default variant(false);
 
 export function* script(nemesis) {
   yield* nemesis.sleep(2000);
-  DNSFAIL
+  nemesis.dns('client', 'fail');
   yield* nemesis.bounce('client', 100);
 }

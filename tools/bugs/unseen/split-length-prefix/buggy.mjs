@@ -9,5 +9,5 @@ export default variant(false);
 
 export function* script(nemesis) {
   yield* nemesis.sleep(2000);
-  SEGMENT
+  nemesis.segmentation('server', 'split');
 }

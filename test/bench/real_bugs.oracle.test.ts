@@ -1,0 +1,22 @@
+/** The confirmations of docs/concepts/real-bugs.md, which run on real Node. */
+import { spawnSync } from 'node:child_process';
+import { beforeAll, expect, it } from 'vitest';
+import { hasEtcd } from '../etcd_process.ts';
+import { root } from '../tidy/sources.ts';
+
+const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
+
+// The benchmark installs its packages, even if it runs no seed.
+beforeAll(() => expect(node('tools/bugs/main.mjs', 'qos2', '--seeds', '0').status).toBe(0));
+
+it.for([
+  ['etcd-watch', '1 5'],
+  ['qos2', 'pubrel, publish B'],
+  ['split-utf8', '\ufffd\ufffd\ufffd€'],
+  ['lost-ack', 'pending'],
+  ['atomic-rename', 'fsync, rename'],
+])('%s is a bug outside detcd too', ([name, actual], { skip }) => {
+  skip(name === 'etcd-watch' && !hasEtcd);
+  const { stdout, status } = node(`tools/bugs/libraries/${name}/real.mjs`);
+  expect({ status, actual: /^actual: +(.*)/m.exec(stdout)?.[1] }).toEqual({ status: 0, actual });
+});

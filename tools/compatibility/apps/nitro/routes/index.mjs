@@ -1,0 +1,1 @@
+export default defineEventHandler(() => `hello at ${Date.now()}`);

@@ -1,0 +1,1 @@
+<p>hello at {Date.now()}</p>

@@ -1,0 +1,91 @@
+/**
+ * The rows of the compatibility table. Each case is a program that serves "hello" on port 3000 by means of its
+ * packages. Besides `packages` and `does`, a case may have:
+ *
+ *     program    its file in programs/
+ *     app        instead of `program`: a directory in apps/, the command that builds it, and the server's file
+ *     machines   other services, which start first
+ *     env        the program's environment
+ *     request    the path and options of the request (default: GET /)
+ *     verify     returns whether the package also had its side effect, given the run's final state
+ */
+import { etcd, httpStub, redis } from 'detcd';
+
+const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
+const redisServer = () => ({ redis: redis({ members: 1 }) });
+const query = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"query":"{ greeting }"}' };
+const production = { NODE_ENV: 'production', PORT: '3000', HOST: '0.0.0.0', HOSTNAME: '0.0.0.0' };
+
+const logged = ({ logs }) => logs('greeted').length > 0;
+const loggedToFile = ({ file }) => file('app', '/data/app.log')?.includes('greeted');
+const exported = (pathPart, bodyPart) => ({ services }) =>
+  services['api.example'].requests.some(({ path, body }) => path.includes(pathPart) && body.includes(bodyPart));
+
+const httpClient = (name, program) => ({ packages: [name], does: 'an HTTPS request', program, machines: api });
+const fullStack = (packages, directory, build, server) => ({
+  packages,
+  does: 'the production server renders a page',
+  app: { directory, build, server },
+  env: production,
+});
+
+/** The cases, by the heading of their table. */
+export const groups = {
+  'Server frameworks': [
+    { packages: ['express'], does: 'a JSON route', program: 'express.cjs' },
+    { packages: ['fastify'], does: 'a route with a schema, and its logger', program: 'fastify.mjs' },
+    { packages: ['koa'], does: 'a JSON response', program: 'koa.mjs' },
+    { packages: ['hono', '@hono/node-server'], does: 'a JSON route', program: 'hono.mjs' },
+    { packages: ['@hapi/hapi'], does: 'a JSON route', program: 'hapi.cjs' },
+    { packages: ['@nestjs/core'], does: 'dependency injection, from TypeScript', program: 'nest/main.mts' },
+    { packages: ['@apollo/server'], does: 'a GraphQL query', program: 'apollo.mjs', request: query },
+    { packages: ['graphql-yoga'], does: 'a GraphQL query', program: 'yoga.mjs', request: query },
+    { packages: ['@trpc/server', '@trpc/client'], does: 'a batched query', program: 'trpc.mjs' },
+    { packages: ['socket.io', 'socket.io-client'], does: 'an acknowledged event', program: 'socket_io.mjs' },
+    { packages: ['ws'], does: 'a compressed message', program: 'ws.mjs' },
+    { packages: ['@grpc/grpc-js'], does: 'a unary call to its own server', program: 'grpc.cjs' },
+  ],
+  'Full-stack frameworks': [
+    fullStack(['next'], 'next', 'next build', '.next/standalone/dist/next/server.js'),
+    { ...fullStack(['nitropack'], 'nitro', 'nitro build', '.output/server/index.mjs'), does: 'the production server (also Nuxt’s) runs a route' },
+    fullStack(['@sveltejs/kit', '@sveltejs/adapter-node'], 'sveltekit', 'vite build', 'build/index.js'),
+    fullStack(['astro', '@astrojs/node'], 'astro', 'astro build', 'dist/server/entry.mjs'),
+  ],
+  Clients: [
+    httpClient('axios', 'axios.mjs'),
+    httpClient('got', 'got.mjs'),
+    httpClient('undici', 'undici.mjs'),
+    httpClient('node-fetch', 'node_fetch.mjs'),
+    httpClient('superagent', 'superagent.cjs'),
+    { packages: ['stripe'], does: 'creates a customer at a stub', program: 'stripe.mjs', machines: api },
+    { packages: ['openai'], does: 'a chat completion from a stub', program: 'openai.mjs', machines: api },
+    { packages: ['@aws-sdk/client-s3'], does: 'a signed GetObject from a stub', program: 's3.mjs', machines: api },
+    { packages: ['ioredis'], does: 'SET and GET', program: 'ioredis.cjs', machines: redisServer },
+    { packages: ['redis'], does: 'SET and GET', program: 'redis.mjs', machines: redisServer },
+    { packages: ['bullmq'], does: 'adds and processes a job', program: 'bullmq.cjs', machines: redisServer },
+    { packages: ['etcd3'], does: 'put and get', program: 'etcd3.cjs', machines: () => ({ etcd: etcd({ members: 1 }) }) },
+    { packages: ['mqtt', 'aedes'], does: 'a QoS 1 message through the broker', program: 'mqtt.mjs' },
+    { packages: ['nodemailer', 'smtp-server'], does: 'a mail over STARTTLS', program: 'nodemailer.cjs' },
+  ],
+  Loggers: [
+    { packages: ['pino'], does: 'logs to stdout', program: 'pino.cjs', verify: logged },
+    { packages: ['pino-pretty'], does: 'a pino transport, in a worker thread', program: 'pino_pretty.cjs', verify: logged },
+    { packages: ['winston'], does: 'logs to a file', program: 'winston.cjs', verify: loggedToFile },
+    { packages: ['log4js'], does: 'logs to a file', program: 'log4js.cjs', verify: loggedToFile },
+    { packages: ['morgan'], does: 'logs a request with its duration', program: 'morgan.cjs', verify: logged },
+  ],
+  Monitoring: [
+    {
+      packages: ['@opentelemetry/sdk-node'],
+      does: 'exports the span of a request',
+      program: 'opentelemetry.cjs',
+      machines: api,
+      env: { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://api.example', OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json' },
+      verify: exported('/v1/traces', 'GET'),
+    },
+    { packages: ['@sentry/node'], does: 'reports an exception', program: 'sentry.cjs', machines: api, verify: exported('/envelope', 'greeted') },
+    { packages: ['dd-trace'], does: 'exports the span of a request', program: 'dd_trace.cjs', machines: api, verify: exported('/traces', 'web.request') },
+    { packages: ['prom-client'], does: 'serves the default metrics', program: 'prom_client.cjs' },
+    { packages: ['hot-shots'], does: 'sends a StatsD datagram', program: 'hot_shots.cjs' },
+  ],
+};

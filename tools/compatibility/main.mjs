@@ -1,0 +1,109 @@
+// `npm run compatibility [-- PATTERN]`: runs each case of cases.mjs under detcd, and compares the outcome with
+// results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
+// instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
+// Once detcd is built, you can run this file directly.
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { fail, install, root } from '../setup.mjs';
+
+const here = dirname(fileURLToPath(import.meta.url));
+install(here);
+const { node, run } = await import('detcd');
+const { satisfies } = await import('semver');
+const { groups } = await import('./cases.mjs');
+const { formatDocument } = await import('./document.mjs');
+
+const print = (line) => process.stdout.write(`${line}\n`);
+const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+const manifestOf = (name) => readJson(join(here, 'node_modules', name, 'package.json'));
+
+/** Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path. */
+function build({ directory, build: command, server }, version) {
+  const cwd = join(here, 'dist', directory);
+  const stamp = join(cwd, `built-with-${version}`);
+  if (!existsSync(stamp)) {
+    cpSync(join(here, 'apps', directory), cwd, { recursive: true });
+    writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
+    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(delimiter);
+    const env = { ...process.env, PATH, NEXT_TELEMETRY_DISABLED: '1', ASTRO_TELEMETRY_DISABLED: '1' };
+    const { status, stdout, stderr } = spawnSync(command, { cwd, env, shell: true, encoding: 'utf8' });
+    if (status !== 0) fail(`\`${command}\` failed in ${cwd}:\n${stdout}${stderr}`);
+    writeFileSync(stamp, '');
+  }
+  return join(cwd, server);
+}
+
+function scenarioOf({ packages: [name], program, app, machines, env = {}, request, verify = () => true }) {
+  const file = app === undefined ? join(here, 'programs', program) : build(app, manifestOf(name).version);
+  return {
+    machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
+    primary: 'app',
+    nemesis: { faults: [] },
+    durationMs: 1000,
+    // Agents export in batches, after several seconds.
+    recoveryMs: 7000,
+    *setup(client) {
+      yield* client.sleep(2000);
+      client.note('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
+    },
+    check(state) {
+      const { response } = state.notes[0]?.data ?? {};
+      if (response === undefined) return 'the request got no response';
+      if (response.status !== 200 || !response.body.includes('hello'))
+        return `the response is ${response.status} ${response.body.slice(0, 200)}`;
+      return verify(state) === true || 'it serves the request, but its output is missing';
+    },
+  };
+}
+
+/** Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it works. */
+function test(each) {
+  const range = each.packages.map((name) => manifestOf(name).engines?.node ?? '*').find((wanted) => !satisfies(process.version, wanted));
+  if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
+  const scenario = scenarioOf(each);
+  const first = run(scenario);
+  if (!first.passed) {
+    const { violations, checks } = first;
+    first.save(join(root, 'runs/compatibility', each.packages[0]));
+    for (const { message } of violations.flatMap((violation) => [violation, ...violation.details])) print(`  ${message}`);
+    const cause = violations.find(({ id }) => !id.startsWith('workload/')) ?? violations[0];
+    return { outcome: 'fails', reason: (cause ?? checks.find(({ status }) => status === 'unknown').detail).message };
+  }
+  if (run(scenario).digest !== first.digest) return { outcome: 'fails', reason: 'two runs of one seed differ' };
+  return { outcome: 'works' };
+}
+
+const pattern = new RegExp(process.argv.slice(2).join('|'));
+const cases = Object.values(groups).flat().filter(({ packages }) => pattern.test(packages[0]));
+if (cases.length === 0) fail(`no package matches "${pattern.source}": see tools/compatibility/cases.mjs.`);
+
+const updates = process.env.DETCD_UPDATE === '1';
+const resultsPath = join(here, 'results.json');
+const documentPath = join(root, 'docs/reference/compatibility.md');
+const results = readJson(resultsPath);
+const [major] = process.versions.node.split('.');
+if (!updates && results[major] === undefined)
+  fail(`results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`);
+const recorded = (results[major] ??= {});
+
+let differences = 0;
+for (const each of cases) {
+  const [name] = each.packages;
+  const result = test(each);
+  const isAsRecorded = recorded[name]?.outcome === result.outcome;
+  if (!isAsRecorded) differences++;
+  const note = isAsRecorded ? '' : `  (recorded: ${recorded[name]?.outcome ?? 'nothing'})`;
+  print(`${name.padEnd(26)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`);
+  if (updates) recorded[name] = result;
+}
+
+const document = await formatDocument(groups, results, (name) => manifestOf(name).version, documentPath);
+if (updates) {
+  writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
+  writeFileSync(documentPath, document);
+} else if (differences > 0 || document !== readFileSync(documentPath, 'utf8')) {
+  print('\ndocs/reference/compatibility.md is out of date. Fix the packages that now fail, or set DETCD_UPDATE=1.');
+  process.exitCode = 1;
+}

@@ -1,0 +1,3 @@
+require('dd-trace').init({ service: 'greeter', url: 'http://api.example' });
+
+require('./serve.cjs').serve(() => 'hello');

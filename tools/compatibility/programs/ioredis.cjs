@@ -1,0 +1,5 @@
+const Redis = require('ioredis');
+const { serve } = require('./serve.cjs');
+
+const redis = new Redis({ host: 'redis-1' });
+serve(async () => (await redis.set('k', 'hello')) && redis.get('k'));
