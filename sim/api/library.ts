@@ -11,6 +11,7 @@ import type { ScheduledFault } from '../faults/schedule.ts';
 import { asRecorded, withEarnedVerdict } from '../run/earned_pass.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
+import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
 import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
@@ -20,6 +21,7 @@ import type { RunSummary } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { explainModuleState } from './confirm.ts';
+import { describeFailingPoints, summarizeSearch, verdictOfSearch } from './crash_point_report.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
 import {
@@ -31,11 +33,15 @@ import {
 } from './run_request.ts';
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';
+import { explained, explainedShrunk } from './explained_run.ts';
+import { formatExplanation, formatMarkdown } from './explanation_text.ts';
+import type { Explanation } from '../trace/explanation.ts';
 
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
 export { redis, type RedisOptions } from '../services/redis/service.ts';
+export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './pure/index.ts';
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
 export type { RunOverrides, WrittenFiles };
@@ -96,10 +102,25 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
+   * Explains the first violation, which takes up to 12 replays. Credentials are redacted. Returns null if the run
+   * has no violation or does not replay exactly.
+   */
+  explain(): RunExplanation | null;
+  /**
    * Writes `trace.detcd` and `report.html` into `folder`, creating it if needed. Throws UsageError if that
    * fails.
    */
   save(folder: string): WrittenFiles;
+}
+
+/** The explanation of a failure, in three formats. */
+export interface RunExplanation {
+  /** The explanation as plain JSON data. */
+  readonly data: Explanation;
+  /** The lines that a failing test prints. */
+  readonly text: string;
+  /** Markdown with a Mermaid sequence diagram, for a pull request or an issue. */
+  readonly markdown: string;
 }
 
 /** The result of `replay`. */
@@ -175,8 +196,79 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
     'shrink() options',
   );
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
-  const { file, after, exhausted, violation } = shrinkRequest(request, { attempts });
-  return resultOf(file, request, { steps: describeShrunkRun(file, after, violation), exhausted });
+  const shrunk = shrinkRequest(request, { attempts });
+  const { file, after, exhausted, violation } = shrunk;
+  const more = { steps: describeShrunkRun(file, after, violation), exhausted };
+  return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
+}
+
+/** The crash points that failed for the same reason. */
+export interface CrashPointFailure {
+  /** The first of the runs. It can be saved, replayed and shrunk like a result of `run`. */
+  readonly run: Run;
+  /** The fault of each run, with its boundary in `trigger`. Empty if the run without faults failed. */
+  readonly faults: readonly ScheduledFault[];
+  /** Describes the faults. Those of one kind at one place in the program share a line. */
+  readonly lines: readonly string[];
+}
+
+/** The result of `tryCrashPoints`. */
+export interface CrashPointResult {
+  /** Whether every run passed. It is also false, without failures, if the search is inconclusive. */
+  readonly passed: boolean;
+  /** The number of I/O boundaries that the selected machines pass in the fault phase without faults. */
+  readonly points: number;
+  /** The number of runs with a fault. */
+  readonly runs: number;
+  /** One line, such as `all 42 crash points of app tried with kill, crash, tear: 103 runs`. */
+  readonly summary: string;
+  /** The runs that did not pass, grouped by their first violation. */
+  readonly failures: readonly CrashPointFailure[];
+  /** Why runs without any failure have not earned a pass, such as a check that read only empty data. */
+  readonly inconclusive: readonly string[];
+}
+
+/**
+ * Runs a scenario without faults, and then once for each of its I/O boundaries and each kind of fault, with
+ * that fault alone. It does not use the scenario's nemesis. Throws UsageError if the scenario or an option is
+ * invalid, if there are more than `pointsMax` boundaries, or if the run is not deterministic.
+ *
+ * @example
+ * import { node, tryCrashPoints } from 'detcd';
+ *
+ * const result = tryCrashPoints({ machines: { app: node('./app.ts') }, durationMs: 1000 });
+ * console.log(result.summary);
+ */
+export function tryCrashPoints<
+  Of extends Machines = DefaultMachines,
+  Primary extends string = string,
+  Input = unknown,
+>(
+  scenario: ScenarioInput<Of, Primary, Input>,
+  options: RunOptions & CrashPointOptions = {},
+): CrashPointResult {
+  checkInput(runOptionsSchema.extend(crashPointOptionsSchema.shape), options, 'tryCrashPoints() options');
+  const overrides = Object.fromEntries(
+    Object.entries(options).filter(([key]) => key in overridesSchema.shape),
+  );
+  const resolved = resolveRunnable(scenario, callerOf(tryCrashPoints).file);
+  const search = new CrashPointSearch(
+    { ...resolved, ...overrides, seed: String(options.seed ?? 1) },
+    options,
+  );
+  while (search.advance());
+  return {
+    passed: verdictOfSearch(search) === 'passed',
+    points: search.points,
+    runs: search.runs,
+    summary: summarizeSearch(search),
+    failures: search.failures.map((group) => ({
+      run: resultOf(group.file, resolved, {}),
+      faults: group.faults,
+      lines: describeFailingPoints(group),
+    })),
+    inconclusive: search.inconclusive.map(({ message }) => message),
+  };
 }
 
 const { test: jestTest, expect: jestExpect } = globalThis as {
@@ -222,13 +314,23 @@ const recordings = new WeakMap<Run, Recording>();
 
 function resultOf<More extends object>(
   file: RunFile,
-  { scenario, source }: ResolvedScenario,
+  request: RunRequest,
   more: More,
+  explainFile = (): RunFile => explained(request, file),
 ): Run & More {
+  const { scenario, source } = request;
   const { verdict, faultSchedule, summary, digest } = file.info;
   const { passed, violations, checks } = verdict;
-  const save = (folder: string): WrittenFiles => writeRunFiles(folder, file);
-  const result = { passed, violations, checks, faultSchedule, summary, digest, save, ...more };
+  let saved: RunFile | undefined;
+  const complete = (): RunFile => (saved ??= explainFile());
+  const save = (folder: string): WrittenFiles => writeRunFiles(folder, complete());
+  const explain = (): RunExplanation | null => {
+    const { explanation: data } = complete().info;
+    return data === undefined
+      ? null
+      : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
+  };
+  const result = { passed, violations, checks, faultSchedule, summary, digest, explain, save, ...more };
   recordings.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },

@@ -111,6 +111,12 @@ export interface FaultRules<Action, Verbs, Context> {
    */
   repairs?(action: Action): boolean;
   /**
+   * The other kinds of fault that this one ends, on the machines or links that it names.
+   *
+   * @internal
+   */
+  readonly ends?: readonly string[];
+  /**
    * Returns simpler versions of an injection for the shrinker to try, simplest first. Shrinking must
    * terminate, so no candidate may lead back to `action`.
    *
@@ -316,6 +322,8 @@ export interface DiskView {
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
+  /** Whether a program has ever opened a file on this disk. Slow reads and `openFilesMax` affect no others. */
+  readonly hasOpenedFiles: boolean;
   /** Whether the disk has writes that a power loss could lose. */
   hasUnsynced(): boolean;
   /** Returns the files that have durable contents, sorted by path. */

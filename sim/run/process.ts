@@ -20,7 +20,7 @@ import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
-import { TcpSockets } from '../world/tcp.ts';
+import { type TcpAddress, TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
@@ -192,9 +192,15 @@ export class ProcessHost {
       text,
     };
     // A service's own machine may be in the middle of work that it cannot abandon.
-    if (machine instanceof ProcessMachine) world.boundaries.pass(boundary);
+    if (machine.isInterruptible) world.boundaries.pass(boundary);
     else world.boundaries.passAfterTurn(boundary);
     this.checkRunning();
+  }
+
+  /** @internal */
+  onTransfer(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+    if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
+    else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
 
   /** Throws ProcessEnded if the process has ended. */
@@ -204,7 +210,7 @@ export class ProcessHost {
     throw new ProcessEnded('the process has ended');
   }
 
-  /** Calls back after a delay on the machine's clock. */
+  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
   setTimer(delayNs: number, callback: () => unknown): void {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
@@ -212,8 +218,9 @@ export class ProcessHost {
       throw new ProgramError(
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
+    const { cause } = this.machine;
     this.machine.clock.armTimer(
-      this.token(() => callback()),
+      this.machine.registerCallback(() => this.enter(cause, callback)),
       Math.round(delayNs),
     );
   }
@@ -372,6 +379,10 @@ export class ProcessMachine<Running extends Process = Process> extends VirtualMa
 
   get isUp(): boolean {
     return this.host !== null;
+  }
+
+  override get isInterruptible(): boolean {
+    return true;
   }
 
   /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */

@@ -16,7 +16,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { defaultNemesis } from '../faults/default_nemesis.ts';
+import { defaultNemesis, firstBootNemesis } from '../faults/default_nemesis.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -24,6 +24,7 @@ import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Property } from '../trace/violation.ts';
+import { writtenBytesAt } from '../world/disk/inodes.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
@@ -55,12 +56,15 @@ import { type CheckReport, instanceSchema, type RunParameters, type ServiceInsta
 import { WorkloadPhases } from './workload_phases.ts';
 import { programScript, type WorkloadRuntime } from './workload_program.ts';
 import { World } from './world.ts';
+import { Recorder } from './recorder.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
   readonly scenario: CompleteScenario;
   /** A fault schedule to apply instead of running the nemesis. */
   readonly faultSchedule?: readonly ScheduledFault[];
+  /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
+  readonly capture?: 'sources' | 'messages';
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -145,6 +149,8 @@ export class Run {
     checkRequest(request, primary);
     const worldSeed = worldSeedOf(request);
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
+    if (request.capture !== undefined)
+      world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
     this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;
@@ -212,6 +218,9 @@ export class Run {
       if (wait !== null) world.after(wakeDelayNs(wait), resumeBoot);
     };
     resumeBoot();
+    const { nemesis = {} } = scenario;
+    if (request.faultSchedule === undefined && typeof nemesis === 'object' && !this.isSettingUp)
+      world.startNemesis(firstBootNemesis(injector.createNemesis(primary.name, 'first boot'), nemesis));
   }
 
   get trace(): Trace {
@@ -225,6 +234,13 @@ export class Run {
   /** The time of the next event. */
   get nextNs(): number {
     return this.world.scheduler.nextNs;
+  }
+
+  /** Whether a setup has yet to finish. Faults must not disturb it. */
+  get isSettingUp(): boolean {
+    const hasSetup =
+      this.phases.hasSetup || this.services.some(({ instance }) => instance.setup !== undefined);
+    return hasSetup && this.awaited !== null;
   }
 
   /** The faults that were applied so far. */
@@ -563,7 +579,10 @@ export class Run {
       notes: world.notes,
       exits: world.exits,
       clients: options.clients,
-      logs: (topic) => world.logs.find(topic),
+      logs(topic = '') {
+        world.recorder?.reads.push({ topic });
+        return world.logs.find(topic);
+      },
       file: (machine, path) => readFile(world, machine, path),
       get nowMs() {
         return world.scheduler.nowNs / nsPerMs;
@@ -611,7 +630,7 @@ function checkRequest(
     throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);
 }
 
-function readFile({ dns, endpoints, lanes }: World, name: string, path: string): string | null {
+function readFile({ dns, endpoints, lanes, recorder }: World, name: string, path: string): string | null {
   const [number = 0, ...others] = dns.resolve(name);
   const machine = endpoints[number];
   if (!(machine instanceof VirtualMachine) || others.length > 0)
@@ -621,6 +640,7 @@ function readFile({ dns, endpoints, lanes }: World, name: string, path: string):
         .map((lane) => lane.name)
         .join(', ')}.`,
     );
-  const bytes = machine.disk.peek(path.replace(/^\//, ''));
+  recorder?.reads.push({ lane: number, path: path.replace(/^\//, '') });
+  const bytes = writtenBytesAt(machine.disk, path);
   return bytes === null ? null : toText(fromBytes(bytes));
 }

@@ -51,6 +51,24 @@ export {
   refused,
   type WorkloadPhase,
 } from '../../run/clients.ts';
+export type { CallDescription, MessageDescription } from '../../run/service.ts';
+export type {
+  AlignedRow,
+  ExplainedFault,
+  Explanation,
+  ExplanationColumn,
+  FaultStep,
+  FaultWindow,
+  LocalStep,
+  MessageFate,
+  MessageStep,
+  PassingRun,
+  Payload,
+  SourceExcerpt,
+  Step,
+  StepBase,
+  ViolationStep,
+} from '../../trace/explanation.ts';
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
 export type { ArbitraryValue, InputArbitrary } from '../../run/input.ts';
 export { ProgramError } from '../../run/datagrams.ts';
@@ -135,12 +153,12 @@ export type {
 } from '../../world/disk/faults.ts';
 export {
   FileError,
-  type FileSystem,
   type FileErrorCode,
-  type FileEntry,
+  type FileType,
+  type FileWatcher,
   type FileAttributes,
-  type OpenOptions,
-} from '../../world/disk/filesystem.ts';
+} from '../../world/disk/inodes.ts';
+export type { FileStatus, FileSystem, OpenOptions } from '../../world/disk/filesystem.ts';
 export type { Boundary, BoundaryKind } from '../../world/boundaries.ts';
 export type { Dns, DnsMode, Lookup, Resolver } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';

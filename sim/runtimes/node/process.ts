@@ -30,6 +30,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
+import { trackCallSites, withCallSite } from './call_sites.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -62,7 +63,7 @@ export interface Remote<Calls> {
  * built-in programs, such as the etcd gateway, do not have them.
  */
 export type ProcessApi = EventEmitter &
-  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'argv' | 'stdout' | 'stderr'>>;
+  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>>;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
 export interface ActiveHandle {
@@ -95,6 +96,8 @@ export class NodeProcess {
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
   readonly activeHandles = new Set<ActiveHandle>();
+  /** What Node's native code does after the `exit` event, as with atexit(3). A fatal signal skips it. */
+  readonly atExit: (() => void)[] = [];
   /**
    * Callbacks that run once, when the process has finished handling the current event and its event loop is
    * idle.
@@ -130,6 +133,7 @@ export class NodeProcess {
     this.random = new RandomStream(spec.randomPath);
     this.delays = this.random.fork('delays');
     this.startedNs = this.nowNs = nowNs;
+    if (spec.capture === 'sources') this.cleanups.add(trackCallSites());
   }
 
   get uptimeMs(): number {
@@ -139,11 +143,11 @@ export class NodeProcess {
   /** Returns typed proxies for the functions that the simulation's thread provides to this process. */
   remote<Calls>(): Remote<Calls> {
     return {
-      send: createProxy((call) => void (this.isOver || this.batch.push(call))),
+      send: createProxy((call) => void (this.isOver || this.batch.push(this.located(call)))),
       call: createProxy((call) => {
         if (this.isOver) throw new Exit();
         try {
-          return this.world.systemCall(this.takeBatch(), call);
+          return this.world.systemCall(this.takeBatch(), this.located(call));
         } catch (error) {
           if ((error as Error).name !== 'ProcessEnded') throw error;
           // A fault has landed at the boundary of this call or of a queued one.
@@ -152,6 +156,10 @@ export class NodeProcess {
         }
       }),
     } as Remote<Calls>;
+  }
+
+  private located(call: NamedCall): NamedCall {
+    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
   }
 
   takeBatch(): NamedCall[] {
@@ -259,6 +267,7 @@ export class NodeProcess {
           "an 'exit' handler started a timer or a call, which will never complete",
         );
     }
+    for (const work of this.atExit.splice(0)) work();
     // Read the exit code again, because an 'exit' handler may have changed it, possibly to a string.
     const exitCode: unknown = this.api.exitCode;
     this.end(Number(exitCode ?? 0), thrown);

@@ -33,7 +33,7 @@ interface Node {
 }
 
 export function startRedis(process: NodeProcess): void {
-  const { call } = process.remote<RedisCalls>();
+  const { call, send } = process.remote<RedisCalls>();
   const {
     read,
     readText,
@@ -60,8 +60,8 @@ export function startRedis(process: NodeProcess): void {
       remove: unlink,
       list,
       sync: (path, then) =>
-        process.system.send.sync(
-          `/${path}`,
+        send.sync(
+          path,
           process.registerOnce((error) => then(error)),
         ),
     },
@@ -72,6 +72,10 @@ export function startRedis(process: NodeProcess): void {
     log,
     show({ role, leader }) {
       log(role === 'leader' ? 'is the primary' : `is a replica of redis-${leader}`);
+      if (role === 'leader')
+        process.system.send.addServiceEvent(
+          msg('redis/primary', '{machine} becomes the primary', { machine: process.name }),
+        );
       // Disconnect clients, as Sentinel does, so that they look up the primary again.
       for (const { socket } of connections) if (socket.localPort === ports.clients) socket.destroy();
     },
