@@ -15,7 +15,16 @@ function measure(name: string, seeds: number, twinSeeds: number, ...options: str
   const folder = mkdtempSync(join(tmpdir(), 'detcd-bugs-'));
   try {
     const out = join(folder, 'results.json');
-    const args = [`^${name}$`, '--seeds', String(seeds), '--twins', String(twinSeeds), '--out', out, ...options];
+    const args = [
+      `^${name}$`,
+      '--seeds',
+      String(seeds),
+      '--twins',
+      String(twinSeeds),
+      '--out',
+      out,
+      ...options,
+    ];
     const { stdout, stderr } = spawnSync(process.execPath, [join(root, 'tools/bugs/main.mjs'), ...args], {
       encoding: 'utf8',
     });

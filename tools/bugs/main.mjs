@@ -157,7 +157,10 @@ print(columns('case', 'failure', 'failure', 'seeds', 'shrunk', 'positives'));
 for (const name of names) {
   const { variant, isExpected, script } = await import(pathToFileURL(join(here, name, 'buggy.mjs')).href);
   if (options.scripted && script === undefined) continue;
-  const [buggy, fixed] = [false, true].map((isFixed) => ({ ...variant(isFixed), ...(options.scripted && { nemesis: script }) }));
+  const [buggy, fixed] = [false, true].map((isFixed) => ({
+    ...variant(isFixed),
+    ...(options.scripted && { nemesis: script }),
+  }));
   const result = { name, ...measureBug(buggy, isExpected, options), ...measureTwin(fixed, options) };
   results.push(result);
   printResult(result, options);
@@ -166,7 +169,9 @@ const found = results.filter(({ failingSeeds }) => failingSeeds.length > 0).leng
 const falsePositives = results.flatMap((result) => result.falsePositives).length;
 if (options.seeds > 0) print(`found ${found} of ${results.length} within ${options.seeds} seeds`);
 if (found === 1 && results.length === 1 && !options.scripted)
-  print(`reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${results[0].failingSeeds[0]}`);
+  print(
+    `reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${results[0].failingSeeds[0]}`,
+  );
 if (options.twins > 0) print(`${falsePositives} false positives in ${options.twins} seeds of each twin`);
 if (options.out !== undefined) {
   mkdirSync(dirname(options.out), { recursive: true });

@@ -13,15 +13,28 @@ import { etcd, httpStub, redis } from 'detcd';
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
 const redisServer = () => ({ redis: redis({ members: 1 }) });
-const query = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"query":"{ greeting }"}' };
+const query = {
+  method: 'POST',
+  headers: { 'content-type': 'application/json' },
+  body: '{"query":"{ greeting }"}',
+};
 const production = { NODE_ENV: 'production', PORT: '3000', HOST: '0.0.0.0', HOSTNAME: '0.0.0.0' };
 
 const logged = ({ logs }) => logs('greeted').length > 0;
 const loggedToFile = ({ file }) => file('app', '/data/app.log')?.includes('greeted');
-const exported = (pathPart, bodyPart) => ({ services }) =>
-  services['api.example'].requests.some(({ path, body }) => path.includes(pathPart) && body.includes(bodyPart));
+const exported =
+  (pathPart, bodyPart) =>
+  ({ services }) =>
+    services['api.example'].requests.some(
+      ({ path, body }) => path.includes(pathPart) && body.includes(bodyPart),
+    );
 
-const httpClient = (name, program) => ({ packages: [name], does: 'an HTTPS request', program, machines: api });
+const httpClient = (name, program) => ({
+  packages: [name],
+  does: 'an HTTPS request',
+  program,
+  machines: api,
+});
 const fullStack = (packages, directory, build, server) => ({
   packages,
   does: 'the production server renders a page',
@@ -47,7 +60,10 @@ export const groups = {
   ],
   'Full-stack frameworks': [
     fullStack(['next'], 'next', 'next build', '.next/standalone/dist/next/server.js'),
-    { ...fullStack(['nitropack'], 'nitro', 'nitro build', '.output/server/index.mjs'), does: 'the production server (also Nuxt’s) runs a route' },
+    {
+      ...fullStack(['nitropack'], 'nitro', 'nitro build', '.output/server/index.mjs'),
+      does: 'the production server (also Nuxt’s) runs a route',
+    },
     fullStack(['@sveltejs/kit', '@sveltejs/adapter-node'], 'sveltekit', 'vite build', 'build/index.js'),
     fullStack(['astro', '@astrojs/node'], 'astro', 'astro build', 'dist/server/entry.mjs'),
   ],
@@ -59,17 +75,32 @@ export const groups = {
     httpClient('superagent', 'superagent.cjs'),
     { packages: ['stripe'], does: 'creates a customer at a stub', program: 'stripe.mjs', machines: api },
     { packages: ['openai'], does: 'a chat completion from a stub', program: 'openai.mjs', machines: api },
-    { packages: ['@aws-sdk/client-s3'], does: 'a signed GetObject from a stub', program: 's3.mjs', machines: api },
+    {
+      packages: ['@aws-sdk/client-s3'],
+      does: 'a signed GetObject from a stub',
+      program: 's3.mjs',
+      machines: api,
+    },
     { packages: ['ioredis'], does: 'SET and GET', program: 'ioredis.cjs', machines: redisServer },
     { packages: ['redis'], does: 'SET and GET', program: 'redis.mjs', machines: redisServer },
     { packages: ['bullmq'], does: 'adds and processes a job', program: 'bullmq.cjs', machines: redisServer },
-    { packages: ['etcd3'], does: 'put and get', program: 'etcd3.cjs', machines: () => ({ etcd: etcd({ members: 1 }) }) },
+    {
+      packages: ['etcd3'],
+      does: 'put and get',
+      program: 'etcd3.cjs',
+      machines: () => ({ etcd: etcd({ members: 1 }) }),
+    },
     { packages: ['mqtt', 'aedes'], does: 'a QoS 1 message through the broker', program: 'mqtt.mjs' },
     { packages: ['nodemailer', 'smtp-server'], does: 'a mail over STARTTLS', program: 'nodemailer.cjs' },
   ],
   Loggers: [
     { packages: ['pino'], does: 'logs to stdout', program: 'pino.cjs', verify: logged },
-    { packages: ['pino-pretty'], does: 'a pino transport, in a worker thread', program: 'pino_pretty.cjs', verify: logged },
+    {
+      packages: ['pino-pretty'],
+      does: 'a pino transport, in a worker thread',
+      program: 'pino_pretty.cjs',
+      verify: logged,
+    },
     { packages: ['winston'], does: 'logs to a file', program: 'winston.cjs', verify: loggedToFile },
     { packages: ['log4js'], does: 'logs to a file', program: 'log4js.cjs', verify: loggedToFile },
     { packages: ['morgan'], does: 'logs a request with its duration', program: 'morgan.cjs', verify: logged },
@@ -83,8 +114,20 @@ export const groups = {
       env: { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://api.example', OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json' },
       verify: exported('/v1/traces', 'GET'),
     },
-    { packages: ['@sentry/node'], does: 'reports an exception', program: 'sentry.cjs', machines: api, verify: exported('/envelope', 'greeted') },
-    { packages: ['dd-trace'], does: 'exports the span of a request', program: 'dd_trace.cjs', machines: api, verify: exported('/traces', 'web.request') },
+    {
+      packages: ['@sentry/node'],
+      does: 'reports an exception',
+      program: 'sentry.cjs',
+      machines: api,
+      verify: exported('/envelope', 'greeted'),
+    },
+    {
+      packages: ['dd-trace'],
+      does: 'exports the span of a request',
+      program: 'dd_trace.cjs',
+      machines: api,
+      verify: exported('/traces', 'web.request'),
+    },
     { packages: ['prom-client'], does: 'serves the default metrics', program: 'prom_client.cjs' },
     { packages: ['hot-shots'], does: 'sends a StatsD datagram', program: 'hot_shots.cjs' },
   ],

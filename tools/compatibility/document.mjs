@@ -27,8 +27,13 @@ export async function formatDocument(groups, results, versionOf, path) {
       ),
     );
     const failures = cases.flatMap(({ packages: [name] }) => {
-      const reasons = majors.map((major) => results[major][name]).filter((result) => result?.outcome === 'fails').map(({ reason }) => reason);
-      return [...new Set(reasons)].map((reason) => `- \`${name}\` fails: \`\` ${reason.replaceAll(/\s+/g, ' ')} \`\``);
+      const reasons = majors
+        .map((major) => results[major][name])
+        .filter((result) => result?.outcome === 'fails')
+        .map(({ reason }) => reason);
+      return [...new Set(reasons)].map(
+        (reason) => `- \`${name}\` fails: \`\` ${reason.replaceAll(/\s+/g, ' ')} \`\``,
+      );
     });
     const table = [row(...header), row(...header.map(() => '-')), ...rows].join('\n');
     return `## ${heading}\n\n${table}\n\n${failures.join('\n')}`;

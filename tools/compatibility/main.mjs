@@ -26,7 +26,9 @@ function build({ directory, build: command, server }, version) {
   if (!existsSync(stamp)) {
     cpSync(join(here, 'apps', directory), cwd, { recursive: true });
     writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
-    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(delimiter);
+    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(
+      delimiter,
+    );
     const env = { ...process.env, PATH, NEXT_TELEMETRY_DISABLED: '1', ASTRO_TELEMETRY_DISABLED: '1' };
     const { status, stdout, stderr } = spawnSync(command, { cwd, env, shell: true, encoding: 'utf8' });
     if (status !== 0) fail(`\`${command}\` failed in ${cwd}:\n${stdout}${stderr}`);
@@ -60,23 +62,32 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
 
 /** Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it works. */
 function test(each) {
-  const range = each.packages.map((name) => manifestOf(name).engines?.node ?? '*').find((wanted) => !satisfies(process.version, wanted));
+  const range = each.packages
+    .map((name) => manifestOf(name).engines?.node ?? '*')
+    .find((wanted) => !satisfies(process.version, wanted));
   if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
   const scenario = scenarioOf(each);
   const first = run(scenario);
   if (!first.passed) {
     const { violations, checks } = first;
     first.save(join(root, 'runs/compatibility', each.packages[0]));
-    for (const { message } of violations.flatMap((violation) => [violation, ...violation.details])) print(`  ${message}`);
+    for (const { message } of violations.flatMap((violation) => [violation, ...violation.details]))
+      print(`  ${message}`);
     const cause = violations.find(({ id }) => !id.startsWith('workload/')) ?? violations[0];
-    return { outcome: 'fails', reason: (cause ?? checks.find(({ status }) => status === 'unknown').detail).message };
+    return {
+      outcome: 'fails',
+      reason: (cause ?? checks.find(({ status }) => status === 'unknown').detail).message,
+    };
   }
-  if (run(scenario).digest !== first.digest) return { outcome: 'fails', reason: 'two runs of one seed differ' };
+  if (run(scenario).digest !== first.digest)
+    return { outcome: 'fails', reason: 'two runs of one seed differ' };
   return { outcome: 'works' };
 }
 
 const pattern = new RegExp(process.argv.slice(2).join('|'));
-const cases = Object.values(groups).flat().filter(({ packages }) => pattern.test(packages[0]));
+const cases = Object.values(groups)
+  .flat()
+  .filter(({ packages }) => pattern.test(packages[0]));
 if (cases.length === 0) fail(`no package matches "${pattern.source}": see tools/compatibility/cases.mjs.`);
 
 const updates = process.env.DETCD_UPDATE === '1';
@@ -85,7 +96,9 @@ const documentPath = join(root, 'docs/reference/compatibility.md');
 const results = readJson(resultsPath);
 const [major] = process.versions.node.split('.');
 if (!updates && results[major] === undefined)
-  fail(`results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`);
+  fail(
+    `results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`,
+  );
 const recorded = (results[major] ??= {});
 
 let differences = 0;
@@ -95,7 +108,9 @@ for (const each of cases) {
   const isAsRecorded = recorded[name]?.outcome === result.outcome;
   if (!isAsRecorded) differences++;
   const note = isAsRecorded ? '' : `  (recorded: ${recorded[name]?.outcome ?? 'nothing'})`;
-  print(`${name.padEnd(26)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`);
+  print(
+    `${name.padEnd(26)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`,
+  );
   if (updates) recorded[name] = result;
 }
 
@@ -104,6 +119,8 @@ if (updates) {
   writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
   writeFileSync(documentPath, document);
 } else if (differences > 0 || document !== readFileSync(documentPath, 'utf8')) {
-  print('\ndocs/reference/compatibility.md is out of date. Fix the packages that now fail, or set DETCD_UPDATE=1.');
+  print(
+    '\ndocs/reference/compatibility.md is out of date. Fix the packages that now fail, or set DETCD_UPDATE=1.',
+  );
   process.exitCode = 1;
 }

@@ -641,7 +641,8 @@ export class Observation implements MemberObserver {
     const other = found.entries.find(
       ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
     );
-    if (other !== undefined) world.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
+    if (other !== undefined)
+      world.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
   }
 
   /**
@@ -747,7 +748,10 @@ const crashPoints = {
   'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),
   'has stopped cleanly': msg('storage/stopped-cleanly', 'has stopped cleanly'),
   'has replaced the end of its log': msg('storage/replaced-tail', 'has replaced the end of its log'),
-  'has applied a replacing entry': msg('storage/applied-replacement', 'has applied an entry that replaced another'),
+  'has applied a replacing entry': msg(
+    'storage/applied-replacement',
+    'has applied an entry that replaced another',
+  ),
 };
 
 const logUses = {

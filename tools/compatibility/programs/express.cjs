@@ -1,3 +1,6 @@
 const express = require('express');
 
-express().use(express.json()).get('/', (_, response) => response.json({ greeting: 'hello' })).listen(3000);
+express()
+  .use(express.json())
+  .get('/', (_, response) => response.json({ greeting: 'hello' }))
+  .listen(3000);

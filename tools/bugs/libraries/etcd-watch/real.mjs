@@ -13,7 +13,14 @@ const placeholders = [createServer(), createServer()];
 const [port, peerPort] = await Promise.all(placeholders.map(listen));
 for (const server of placeholders) server.close();
 const [url, directory] = [`http://127.0.0.1:${port}`, mkdtempSync(join(tmpdir(), 'etcd-watch-'))];
-const flags = ['--listen-client-urls', url, '--advertise-client-urls', url, '--listen-peer-urls', `http://127.0.0.1:${peerPort}`];
+const flags = [
+  '--listen-client-urls',
+  url,
+  '--advertise-client-urls',
+  url,
+  '--listen-peer-urls',
+  `http://127.0.0.1:${peerPort}`,
+];
 const etcd = spawn('etcd', ['--data-dir', directory, ...flags], { stdio: 'ignore' });
 process.on('exit', () => {
   etcd.kill('SIGKILL');

@@ -6,7 +6,8 @@ import { conclude, listen } from '../../confirm.mjs';
 const reply = Buffer.from('$6\r\n€€\r\n');
 const server = createServer({ noDelay: true }, (socket) =>
   socket.on('data', (request) => {
-    if (!request.includes('\r\nGET\r\n')) return socket.write('+OK\r\n'.repeat(String(request).split('*').length - 1));
+    if (!request.includes('\r\nGET\r\n'))
+      return socket.write('+OK\r\n'.repeat(String(request).split('*').length - 1));
     socket.write(reply.subarray(0, 5));
     setTimeout(() => socket.write(reply.subarray(5)), 500);
   }),

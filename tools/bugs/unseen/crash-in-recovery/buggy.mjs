@@ -3,7 +3,9 @@ import { defineCase } from '../../shared.mjs';
 
 export { failsCheck as isExpected } from '../../shared.mjs';
 export const variant = defineCase(import.meta.url, (program) => ({
-  machines: { app: program('app.cjs', { mayFail: true, files: { '/data/snapshot': '[0]', '/data/journal': '' } }) },
+  machines: {
+    app: program('app.cjs', { mayFail: true, files: { '/data/snapshot': '[0]', '/data/journal': '' } }),
+  },
   check: ({ logs }) => unique(logs('ok'), 'id'),
 }));
 export default variant(false);
