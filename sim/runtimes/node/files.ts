@@ -37,6 +37,11 @@ export class Mounts implements LowerLayer {
     this.onAdd?.(path, folder);
   }
 
+  /** Returns each mount's simulated path and real directory. */
+  entries(): [path: string, folder: string][] {
+    return [...this.folders];
+  }
+
   find(path: string): FileEntry | null {
     const file = this.realPathOf(path);
     if (file === null) return this.mountedBelow(path).length > 0 ? { isDirectory: true, size: 0 } : null;
