@@ -182,6 +182,8 @@ const rows: Readonly<Record<Kind, Row>> = {
     probe.advance(2000);
     expect([nemesis.isUp(name), probe.count('crash'), probe.advance().ticks]).toEqual([false, 0, 0]);
   },
+  // These systems have one version. test/run/deployment.test.ts covers upgrades.
+  upgrade: (_, nemesis, name) => expect(() => nemesis.upgrade(name, 'v2')).toThrow(/no version/),
   restart(probe, nemesis, name) {
     nemesis.crash(name);
     nemesis.restart(name);
@@ -317,7 +319,7 @@ describe.each(Object.entries(systems))('on %s', (_, system) => {
       // injected.
       expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
       rows[kind](probe, probe.nemesis, probe.name);
-      expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
+      if (kind !== 'upgrade') expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
       expect(probe.run.infoSoFar().verdict.violations).toEqual([]);
     } finally {
       probe.run.dispose();
