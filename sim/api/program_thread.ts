@@ -3,10 +3,12 @@
  * anything else, so that no module captures the real ones.
  */
 import { installTurns } from '../runtimes/node/process.ts';
-import { installTime } from '../runtimes/node/time.ts';
+import { installDates } from '../runtimes/node/determinism/dates.ts';
+import { installTimers } from '../runtimes/node/event_loop.ts';
 
 installTurns();
-installTime();
+installTimers();
+installDates(globalThis);
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();
 const { serveTurns } = await import('../runtimes/node/thread.ts');
