@@ -71,7 +71,6 @@ function methods(holder: object, name: string, ...args: unknown[]): Setting {
 const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
   events: (real) => [accessor(real, 'defaultMaxListeners'), accessor(real, 'captureRejections')],
   stream: (real) => [true, false].map((isObjectMode) => methods(real, 'DefaultHighWaterMark', isObjectMode)),
-  buffer: (real) => [accessor(real, 'INSPECT_MAX_BYTES')],
   net: (real) => ['', 'AttemptTimeout'].map((suffix) => methods(real, `DefaultAutoSelectFamily${suffix}`)),
   dns: (real) => [methods(real, 'DefaultResultOrder')],
 };

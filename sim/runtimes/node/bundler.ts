@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { execPath, versions } from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { getTsconfig } from 'get-tsconfig';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
 import { cachedOnDisk, contentHash } from './disk_cache.ts';
 
@@ -30,6 +31,8 @@ export type BundleResult =
       readonly code: string;
       /** The absolute paths of the files that went into it. */
       readonly inputs: readonly string[];
+      /** Whether one of them was saved during the build, so that the code may be out of date. */
+      readonly isStale: boolean;
     }
   | { readonly error: string };
 
@@ -41,12 +44,12 @@ export function bundle(request: BundleRequest): BundleResult {
     readonly version: string;
   };
   return cachedOnDisk(
-    [request, version, versions.node, readFileSync(main, 'utf8')],
+    [request, getTsconfig(request.file), version, versions.node, readFileSync(main, 'utf8')],
     () => {
       const result = runBundler(request);
       return { result, fingerprint: fingerprintOf(result) };
     },
-    ({ result, fingerprint }) => 'code' in result && fingerprint === fingerprintOf(result),
+    ({ result, fingerprint }) => 'code' in result && !result.isStale && fingerprint === fingerprintOf(result),
   ).result;
 }
 
@@ -71,7 +74,6 @@ function fingerprintOf(result: BundleResult): string {
 const settingsFiles = [
   'package.json',
   'tsconfig.json',
-  'tsconfig.base.json',
   'package-lock.json',
   'pnpm-lock.yaml',
   'yarn.lock',

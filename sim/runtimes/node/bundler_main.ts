@@ -60,6 +60,7 @@ function formatError({ text, location }: Esbuild.Message): string {
 
 async function build(request: BundleRequest): Promise<BundleResult> {
   const esbuild = await startEsbuild();
+  const startMs = Date.now();
   const folder = path.dirname(fs.realpathSync(request.file));
   try {
     const { outputFiles, metafile } = await esbuild.build({
@@ -76,10 +77,9 @@ async function build(request: BundleRequest): Promise<BundleResult> {
     });
     const code = outputFiles.map(({ text }) => text).join('');
     const adapt = { node: hoistImports, browser: String }[request.target];
-    return {
-      code: adapt(code),
-      inputs: Object.keys(metafile.inputs).map((name) => path.resolve(folder, name)),
-    };
+    const inputs = Object.keys(metafile.inputs).map((name) => path.resolve(folder, name));
+    const isStale = inputs.some((file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs);
+    return { code: adapt(code), inputs, isStale };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;

@@ -15,6 +15,7 @@
  */
 import { types } from 'node:util';
 import { msg } from '../../base/message.ts';
+import { privateGlobals } from './globals.ts';
 import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProcess } from './process.ts';
 
 // Programs may replace these.
@@ -216,10 +217,49 @@ function isWorthWatching(value: unknown): value is object {
   );
 }
 
+/**
+ * Watches an object's own setters, whose effect no comparison of values would find. Node has two kinds. A lazy
+ * one, such as that of `TextEncoder`, replaces itself on first use. Others keep their value in a variable.
+ */
+function watchAccessors(object: object): void {
+  // A prototype's setters are for its instances.
+  if (Object.hasOwn(object, 'constructor') || object === RegExp) return;
+  for (const key of ownKeys(object)) {
+    const { get, set, configurable } = getOwnPropertyDescriptor(object, key) as { get?: Callback; set?: Callback; configurable: boolean };
+    if (get === undefined || set === undefined || !configurable) continue;
+    if (object === globalThis && privateGlobals.has(String(key))) continue;
+    const isolated = new WeakSet<NodeProcess>();
+    let isLazy: boolean | undefined;
+    const read = (): unknown => {
+      const value = get.call(object);
+      isLazy ??= getOwnPropertyDescriptor(object, key)?.get !== read;
+      if (isLazy) markRedefined(object);
+      return value;
+    };
+    const write = function (this: unknown, value: unknown): void {
+      const process = currentOrNone();
+      read();
+      if (process !== null && isLazy === false && !isolated.has(process))
+        isolateSetting(process, read, set.bind(object));
+      if (process !== null) isolated.add(process);
+      set.call(this, value);
+    };
+    defineProperty(object, key, { get: read, set: write });
+  }
+}
+
+function markRedefined(object: unknown): void {
+  const each = watched.get(object);
+  if (each === undefined) return;
+  each.isRedefined = true;
+  active?.reached.add(each);
+}
+
 /** Watches the objects that data properties and prototypes lead to from `roots`. */
 function watchFrom(roots: readonly unknown[]): Watched[] {
   const objects = new Set(roots.filter((root) => Object(root) === root) as object[]);
   return Array.from(objects.values(), (object) => {
+    if (!watched.has(object)) watchAccessors(object);
     const each = watched.get(object) ?? { object, original: new Snapshot(object), isRedefined: false };
     watched.set(object, each);
     if (object === globalThis) return each;
@@ -273,11 +313,9 @@ export function reachLanguageCore(process: NodeProcess): void {
 
 /** Returns the descriptor to use instead of the one that a program gave. */
 function reversible(target: unknown, key: PropertyKey, descriptor: unknown): unknown {
-  const each = watched.get(target);
-  if (each === undefined || Object(descriptor) !== descriptor) return descriptor;
-  each.isRedefined = true;
-  active?.reached.add(each);
-  const existing = getOwnPropertyDescriptor(each.object, key);
+  if (!watched.has(target) || Object(descriptor) !== descriptor) return descriptor;
+  markRedefined(target);
+  const existing = getOwnPropertyDescriptor(target as object, key);
   if (existing?.configurable !== false)
     return Object.create(descriptor as object, { configurable: { value: true } });
   return existing.writable === true
@@ -296,11 +334,8 @@ function intercept(
   defineProperty(holder, name, { value: Object.defineProperties(make(original), identity) });
 }
 
-/**
- * Starts the isolation. Call it after the runtime has made its own changes to shared objects. `privateGlobals`
- * are the global variables that already have a value for each process.
- */
-export function installIsolation(privateGlobals: ReadonlySet<string>): void {
+/** Starts the isolation. Call it after the runtime has made its own changes to shared objects. */
+export function installIsolation(): void {
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => !privateGlobals.has(name));
   globalNames = new RegExp(`\\b(?:${names.filter((name) => /^\w+$/.test(name)).join('|')})\\b`, 'g');
   for (const holder of [Object, Reflect])
@@ -321,7 +356,7 @@ export function installIsolation(privateGlobals: ReadonlySet<string>): void {
       name,
       (define) =>
         function (this: unknown, key: PropertyKey, accessor: unknown) {
-          reversible(this, key, {});
+          markRedefined(this);
           return define.call(this, key, accessor);
         },
     );

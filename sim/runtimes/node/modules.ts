@@ -8,7 +8,7 @@ import thread from 'node:process';
 import { UsageError } from '../../base/usage_error.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from './builtins.ts';
 import { Mounts, packageOf } from './files.ts';
-import { defineGlobal, privateGlobals } from './globals.ts';
+import { defineGlobal } from './globals.ts';
 import { closeProcessRoutes } from './host_access.ts';
 import { internalBinding } from './internals.ts';
 import { installIsolation, reachLanguageCore } from './isolation.ts';
@@ -207,5 +207,5 @@ export function installModules(): void {
   thread.cwd = () => currentOrNone()?.api.cwd?.() ?? folder;
   installDynamicImport();
   installStackTraces();
-  installIsolation(privateGlobals);
+  installIsolation();
 }

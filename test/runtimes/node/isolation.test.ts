@@ -10,6 +10,10 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
   'undeclared global': ['two = me', 'globalThis.two === me'],
   'global symbol': [`globalThis[Symbol.for('s')] = me`, `globalThis[Symbol.for('s')] === me`],
   'replaced global': ['globalThis.fetch = me', 'fetch === me'],
+  'lazy global': ['globalThis.MessageChannel = me', 'MessageChannel === me'],
+  'global with a setter': ['globalThis.Buffer = class extends Buffer { static me = me }', 'Buffer.me === me'],
+  'setter of a module': [`require('buffer').INSPECT_MAX_BYTES = me`, `require('buffer').INSPECT_MAX_BYTES === me`],
+  'default agent': ['http.globalAgent = { me }', 'http.globalAgent.me === me'],
   'non-configurable property': [
     `Object.defineProperty(Array.prototype, 'last', { get: () => me })`,
     '[].last === me',

@@ -1,4 +1,5 @@
 /** TypeScript programs, and the bundles of scenario files. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { bundle } from '../../../sim/runtimes/node/bundler.ts';
@@ -94,4 +95,33 @@ it('keeps detcd external for Node and bundles it for a browser', () => {
     code: expect.stringContaining('from "detcd/system"'),
   });
   expect(bundle({ file, target: 'browser' })).toMatchObject({ code: expect.not.stringMatching(/^import /m) });
+});
+
+it('bundles a scenario again after one of its imports has changed', () => {
+  const folder = project({ 'a.ts': `export * from './b.ts';`, 'b.ts': `export const b = 'first';` });
+  const request = { file: join(folder, 'a.ts'), target: 'node' } as const;
+  expect(bundle(request)).toMatchObject({ code: expect.stringContaining('first') });
+  writeFileSync(join(folder, 'b.ts'), `export const b = 'second';`);
+  expect(bundle(request)).toMatchObject({ code: expect.stringContaining('second') });
+});
+
+it('compiles to CommonJS if tsconfig.json says so, so that hooks see the imports', () => {
+  const files = {
+    'tsconfig.json': '{ "compilerOptions": { "module": "commonjs" } }',
+    'a.ts': `import './hook.js'; import b from './b'; console.log(b, require.main === module);`,
+    'b.ts': `export default 'b';`,
+    'hook.js': `const { prototype } = require('module'), real = prototype.require;
+      prototype.require = function (name) { console.log(name); return real.call(this, name) }`,
+  };
+  expect(logsOf(files)).toEqual(['./b', 'b true']);
+});
+
+it('re-exports types, and takes the default export of compiled ESM', () => {
+  const files = {
+    'a.ts': `import { b } from './index'; import c from './c.js'; console.log(b, c, require.main === module);`,
+    'index.ts': `import { U } from './b'; export { T, b } from './b'; export { U };`,
+    'b.ts': `export type T = 1; export type U = 2; export const b = 'b';`,
+    'c.js': `exports.__esModule = true; exports.default = 'c';`,
+  };
+  expect(logsOf(files)).toEqual(['b c true']);
 });

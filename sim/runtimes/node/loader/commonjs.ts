@@ -10,7 +10,7 @@ import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, isBuiltin } from '../builtins.ts';
-import { type Callback, locationOf } from '../process.ts';
+import { type Callback, locationOf, unavailableError } from '../process.ts';
 import { addOnError } from './add_ons.ts';
 import type { Loader } from './loader.ts';
 import { nodeModulePaths } from './resolve.ts';
@@ -120,6 +120,9 @@ export function createModuleClass(loader: Loader): ModuleClass {
     ...onlyIfInNode({
       registerHooks: tolerate('module.registerHooks'),
       constants: Reflect.get(RealModule, 'constants'),
+      findPackageJSON() {
+        throw unavailableError('module.findPackageJSON', msg('node/advice-require-resolve', 'use require.resolve'));
+      },
       // Status 3 is DISABLED.
       enableCompileCache: () => ({ status: 3 }),
       flushCompileCache: () => undefined,
