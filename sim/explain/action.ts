@@ -80,10 +80,12 @@ export function identityOf(action: Action): string {
   return `${action.lane} ${textOf(action)} ${body}`;
 }
 
-/** The outcome of an action as its machine sees it. Empty for an action that has none. */
-export function outcomeOf(action: Action): string {
+/** The outcome of an action that its machine has seen by `endNs`. Empty if there is none. */
+export function outcomeOf(action: Action, endNs = Infinity): string {
   if (action.kind !== 'message') return '';
-  return action.failure?.text ?? (action.response?.arrival === undefined ? '' : action.response.label);
+  const { failure, response } = action;
+  if (failure !== undefined) return failure.atNs <= endNs ? failure.text : '';
+  return response?.arrival !== undefined && response.arrival.atNs <= endNs ? response.label : '';
 }
 
 /** Equal for actions that differ only in numbers and ids, such as the repetitions of a loop. */

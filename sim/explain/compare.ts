@@ -31,9 +31,14 @@ function behaviourOf(run: RunActions): Map<number, Action[]> {
   return groupBy(own, ({ lane }) => lane);
 }
 
-function isSameBehaviour(a: Action, b: Action): boolean {
+/** An outcome that a fault held up until after the violation is no outcome. */
+function outcomeInTime(action: Action, endNs: number): string {
+  return outcomeOf(action, isHit(action) ? endNs : Infinity);
+}
+
+function isSameBehaviour(a: Action, b: Action, endNs: number): boolean {
   if (a.kind === 'file' && b.kind === 'file') return a.path === b.path;
-  return identityOf(a) === identityOf(b) && outcomeOf(a) === outcomeOf(b);
+  return identityOf(a) === identityOf(b) && outcomeInTime(a, endNs) === outcomeInTime(b, endNs);
 }
 
 /** Finds the earliest difference in the behaviour of the programs on these lanes, up to `endNs`. */
@@ -49,7 +54,7 @@ export function firstDifference(
   const differences = [...lanes].map((lane): Difference => {
     const [a = [], b = []] = [ours.get(lane), theirs.get(lane)];
     let at = 0;
-    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action)) at++;
+    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action, endNs)) at++;
     return {
       lane,
       failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined,
@@ -60,7 +65,7 @@ export function firstDifference(
 }
 
 /** Describes a difference in one sentence. */
-export function describeDifference({ failing, passing }: Difference, machine: string): StructuredMessage {
+export function describeDifference({ failing, passing }: Difference, machine: string, endNs: number): StructuredMessage {
   const phrase = (action: Action): string =>
     abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
   if (failing === undefined)
@@ -80,8 +85,8 @@ export function describeDifference({ failing, passing }: Difference, machine: st
       passing: phrase(passing),
     });
   const outcome = (action: Action) =>
-    outcomeOf(action) === ''
-      ? msg('explain/no-response', 'no response')
+    outcomeInTime(action, endNs) === ''
+      ? msg('explain/no-response', 'no response in time')
       : `"${abridge(outcomeOf(action), phraseMax)}"`;
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
     call: phrase(failing),

@@ -214,7 +214,7 @@ function comparison(
       row >= 0 && {
         firstDifference: {
           row,
-          label: describeDifference(difference, capture.world.nameOf(difference.lane)),
+          label: describeDifference(difference, capture.world.nameOf(difference.lane), layout.endNs),
         },
       }),
   };

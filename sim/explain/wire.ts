@@ -51,10 +51,18 @@ export function decodeConnection(
   server: WireInput,
   isGrpc: (stream: number) => boolean,
 ): Exchange[] {
-  if (client.bytes.startsWith(http2Preface)) return decodeHttp2(client.bytes, server.bytes, isGrpc);
-  if (/^[A-Z-]+ \S+ HTTP\/1\.[01]\r\n/.test(client.bytes)) return decodeHttp(client, server);
-  if (/^\*\d+\r\n\$/.test(client.bytes)) return decodeResp(client.bytes, server.bytes);
-  return unpaired(client, 0, server, 0);
+  const first = client.bytes.slice(startOf(client.bytes));
+  if (first.startsWith(http2Preface)) return decodeHttp2(client.bytes, server.bytes, isGrpc);
+  if (/^[A-Z-]+ \S+ HTTP\/1\.[01]\r\n/.test(first)) return decodeHttp(client, server);
+  if (/^\*\d+\r\n\$/.test(first)) return decodeResp(client.bytes, server.bytes);
+  return unpaired(client, startOf(client.bytes), server, startOf(server.bytes));
+}
+
+const tlsHeaderBytes = 5;
+
+/** Skips the one record of a simulated TLS handshake. What follows it is not encrypted. */
+function startOf(bytes: string): number {
+  return bytes.startsWith('\x16\x03') && bytes.length >= tlsHeaderBytes ? tlsHeaderBytes + bigEndian(bytes, 3, 2) : 0;
 }
 
 function unpaired(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {
@@ -85,7 +93,7 @@ function inPairs(
 
 function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
   const exchanges: Exchange[] = [];
-  let [clientAt, serverAt] = [0, 0];
+  let [clientAt, serverAt] = [startOf(client.bytes), startOf(server.bytes)];
   for (;;) {
     const request = readHttp(client.bytes, clientAt, null);
     if (request === undefined) return exchanges;
@@ -209,8 +217,8 @@ function grpcMessages(frames: readonly Frame[]): WireMessage[] {
 }
 
 function decodeHttp2(client: string, server: string, isGrpc: (stream: number) => boolean): Exchange[] {
-  const answers = framesByStream(server, 0);
-  return [...framesByStream(client, http2Preface.length)].flatMap(([stream, frames]) => {
+  const answers = framesByStream(server, startOf(server));
+  return [...framesByStream(client, startOf(client) + http2Preface.length)].flatMap(([stream, frames]) => {
     const answer = answers.get(stream) ?? [];
     // An error is a response without a message.
     const isError = answer.every(({ data }) => data === '');
@@ -248,7 +256,7 @@ function readResp(bytes: string, at: number, depth: number): { text: string; end
 
 function respMessages(bytes: string): WireMessage[] {
   const messages: WireMessage[] = [];
-  for (let start = 0; ;) {
+  for (let start = startOf(bytes); ;) {
     const value = readResp(bytes, start, 0);
     if (value === undefined) return messages;
     messages.push({ start, end: value.end, marks: [], title: toText(value.text as ByteString), body: '' });

@@ -23,15 +23,14 @@ interface Origin {
 
 /** A chain is dropped at this length, so that a library's endless loop does not retain all its stacks. */
 const depthMax = 60;
-const framesPerOrigin = 8;
-const framesPerCall = 40;
+const framesMax = 40;
 
 const origins = new WeakMap<object, Origin>();
 let users = 0;
 
-function originHere(frames: number): Origin {
+function originHere(): Origin {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = frames;
+  Error.stackTraceLimit = framesMax;
   const error = new Error();
   Error.stackTraceLimit = stackTraceLimit;
   const parent = origins.get(executionAsyncResource());
@@ -44,7 +43,7 @@ const hook = createHook({
   init(_id, type, _trigger, resource) {
     // A longer-lived resource, such as a session, serves many callers, and its creator is only the first.
     if (type === 'PROMISE' || type === 'TickObject' || type === 'Microtask')
-      origins.set(resource, originHere(framesPerOrigin));
+      origins.set(resource, originHere());
   },
 });
 
@@ -64,7 +63,7 @@ export function withCallSite(call: NamedCall, stackOf: (error: Error) => string)
 
 /** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */
 function findCallSite(stackOf: (error: Error) => string): string | undefined {
-  for (let origin: Origin | undefined = originHere(framesPerCall); origin; origin = origin.parent) {
+  for (let origin: Origin | undefined = originHere(); origin; origin = origin.parent) {
     if (origin.frame === undefined)
       origin.frame =
         userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
