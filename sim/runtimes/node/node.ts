@@ -13,8 +13,10 @@ import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
 import { machinesMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { graceMsMax } from '../../faults/process.ts';
 import { userFrames } from '../../run/location.ts';
-import { fullySimulated, ProcessHost, type RestartPolicy } from '../../run/process.ts';
+import { fullySimulated, ProcessHost } from '../../run/process.ts';
+import type { RestartPolicy } from '../../run/process_machine.ts';
 import type { AnyService, Service } from '../../run/service.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { sessionOf } from './session.ts';
@@ -33,8 +35,16 @@ export interface NodeOptions {
   readonly args?: readonly string[];
   /** The initial contents of each disk, by path. A relative path starts at /app, the program's project. */
   readonly files?: Readonly<Record<string, string>>;
+  /**
+   * Packages to load instead of others, such as `{ bcrypt: 'bcryptjs' }` for a native add-on (default: none).
+   * It applies to every import of the package, also in dependencies. A replacement is a package or a relative
+   * path, and is resolved from the program's entry module.
+   */
+  readonly replace?: Readonly<Record<string, string>>;
   /** Whether a process that exits by itself is restarted (default `on-failure`). */
   readonly restart?: RestartPolicy;
+  /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
+  readonly graceMs?: number;
   /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
   readonly mayFail?: boolean;
   /**
@@ -60,7 +70,9 @@ const optionsSchema = z
     env: stringsByName,
     args: strings,
     files: stringsByName,
+    replace: z.record(z.string().min(1), z.string().min(1)),
     restart: z.enum(['on-failure', 'always', 'never']),
+    graceMs: wholeNumber(0, graceMsMax),
     mayFail: z.boolean(),
     absent: strings,
   })
@@ -84,7 +96,9 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     args = [],
     env = {},
     files = {},
+    replace = {},
     restart,
+    graceMs,
     mayFail = false,
     absent = [],
   } = checkInput(optionsSchema, options, `node('${program}')`);
@@ -97,10 +111,10 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     create(context) {
       const { world } = context;
       const session = sessionOf(world);
-      session.compile(file);
+      session.compile(file, { replace, files });
       world.declare(fullySimulated);
-      const runtime = new NodeRuntime(context, { program: file, args, env }, mayFail);
-      for (const machine of context.spawn(runtime, restart))
+      const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
+      for (const { machine } of context.spawn(runtime, { restart, graceMs }))
         writeFiles(new ProcessHost(world, machine, () => undefined), files);
       return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };
     },
