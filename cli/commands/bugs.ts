@@ -36,6 +36,7 @@ import { reproduceCommand } from '../../sim/api/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from './run.ts';
 import { type RunOutcome, type Runner, ThreadRunner } from '../../sim/api/swarm_runs.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import { explained } from '../../sim/api/explained_run.ts';
 
 interface HuntFlags extends JsonFlags {
   readonly seeds: number;
@@ -142,7 +143,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   const json = flags.json === true;
   const request = { scenario: script.scenario, seed, bugs: [bug.id] };
   const { file } = execute(request, !json);
-  const written = saveRun(file, flags, ['bug', bug.id]);
+  const written = flags.out === false ? null : saveRun(explained(request, file), flags, ['bug', bug.id]);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   const caught = file.info.verdict.checks.some(
     (check) => check.id === bug.check && check.status === 'violated',

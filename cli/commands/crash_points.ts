@@ -24,6 +24,7 @@ import {
   saveRun,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
+import { explained } from '../../sim/api/explained_run.ts';
 
 interface CrashPointFlags extends RunFlags, OutputFlags {
   readonly faults?: readonly CrashPointFault[];
@@ -76,7 +77,7 @@ function runCrashPoints(scenario: string, flags: CrashPointFlags): number {
     const [violation = null] = group.file.info.verdict.violations;
     const name = [request.scenario.name, request.seed, 'crash-point', String(i + 1)];
     const files = saveRun(
-      group.file,
+      out === false ? group.file : explained(request, group.file),
       typeof out === 'string' ? { out: join(out, String(i + 1)) } : flags,
       name,
       scenario,

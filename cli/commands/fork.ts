@@ -33,6 +33,7 @@ import type { AnyAction } from '../../sim/faults/fault.ts';
 import { type MachineRef, mapReferences } from '../../sim/faults/fields.ts';
 import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
 import { type Layout, layoutOf } from '../../sim/run/layout.ts';
+import { explained } from '../../sim/api/explained_run.ts';
 
 const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 
@@ -79,7 +80,7 @@ function runFork(run: string, flags: ForkFlags): number {
   const request = resolveRun('fork', run, flags);
   const faultSchedule = parseFaults(inject, request, atNs);
   const original = runScenario(request);
-  const file = forked(request, original.info, { atNs, rest, faultSchedule });
+  const file = explained(request, forked(request, original.info, { atNs, rest, faultSchedule }));
   return finish(flags, userPaths(run, flags), original, file, { atNs, name, given: faultSchedule });
 }
 
@@ -222,7 +223,7 @@ function finish(
   const same = at === file.trace.length && at === original.trace.length;
   const forkOf = { digest: original.info.digest, atNs, name };
   if (flags.json === true) {
-    printJson({ fork: forkOf, firstDifference: same ? null : at, ...file.info, files: written });
+    printJson({ fork: forkOf, firstDifference: same ? null : at, ...file.info, detail: undefined, files: written });
   } else {
     const firstEvent = at < file.trace.length ? formatEvent(file, at) : 'the fork ends there';
     const rows = [

@@ -60,7 +60,8 @@ function printComparison(
   const { digest, build } = recorded.info;
   if (replayed.info.digest === digest) {
     const footer = [formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`)];
-    return print(formatRunReport(replayed.info, { verbose, footer }, style));
+    const { explanation } = recorded.info;
+    return print(formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style));
   }
   const rows = [
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),

@@ -7,7 +7,7 @@
  */
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { rewriteLine } from '../../core/serve/host/printing.ts';
 import { version } from '../../core/version.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
@@ -35,9 +35,12 @@ import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '.
 import { readResults, resultsExtension, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
 import { type RunSettings, ThreadRunner, type WorkerSettings } from '../../sim/api/swarm_runs.ts';
-import { createExclusively } from '../../sim/api/run_files.ts';
+import { createExclusively, writeRunFiles } from '../../sim/api/run_files.ts';
 import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
+import { explained } from '../../sim/api/explained_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { formatFooter } from '../shared/run_report.ts';
 
 interface SwarmFlags extends RunFlags {
   readonly seeds?: number;
@@ -110,14 +113,30 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
   // A goal is a situation that some run of a scenario must reach. A single shard cannot check the goals,
   // because another shard may have reached them.
   const collected = collect([readResults(options.file)], { checkGoals: !sharded });
-  if (json) printJson(reportJson(collected));
+  const failure = interrupted ? undefined : explainFailure(collected.counted.groups[0]?.runs[0], options);
+  if (json) printJson({ ...reportJson(collected), ...failure });
   else {
-    print(formatSwarmReport(collected, styleFor(process.stdout)));
+    print(formatSwarmReport(collected, styleFor(process.stdout), failure?.explanation));
     print(`  results     ${options.file}`);
+    for (const line of formatFooter(null, failure?.written ?? null)) print(line);
     if (interrupted && collected.missing.length > 0) print('  interrupted: add --resume to continue');
     if (sharded) print('  goals are checked across all shards: run `detcd report` on their folder');
   }
   return exitCodeOf(collected);
+}
+
+/** Repeats a failed run to explain it, and writes its trace and report next to the results. */
+function explainFailure(result: SwarmResult | undefined, { scenarios, settings, file: results }: SwarmOptions) {
+  // A run that did not finish may never finish, and one of an earlier session may be of another scenario.
+  const chosen = scenarios.find(({ scenario }) => scenario.name === result?.scenario);
+  if (result === undefined || result.digest === null || chosen === undefined) return undefined;
+  const { scenario, own } = chosen;
+  const request = { ...settings, scenario, seed: result.seed, ...(own && { source: own.source }) };
+  const repeated = runScenario(request);
+  if (repeated.info.digest !== result.digest) return undefined;
+  const file = explained(request, repeated);
+  const { explanation } = file.info;
+  return explanation && { explanation, written: writeRunFiles(join(dirname(results), `${scenario.name}-${result.seed}`), file) };
 }
 
 interface SwarmOptions {

@@ -21,6 +21,9 @@ import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
 import type { ResultsFile, SessionSource } from '../search/swarm_results.ts';
 import type { StructuredMessage } from '../base/message.ts';
+import { printable } from '../../core/base/bytes.ts';
+import type { Explanation } from '../trace/explanation.ts';
+import { formatExplanation } from './explanation_text.ts';
 
 /** The merged results of one campaign. */
 interface CampaignResults {
@@ -177,11 +180,15 @@ const linesShown = 3;
  * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run
  * failed, the command that reproduces it.
  */
-export function formatSwarmReport(collected: CampaignResults, style: Style): string {
+export function formatSwarmReport(collected: CampaignResults, style: Style, explanation?: Explanation): string {
   const { counted, sources } = collected;
   const out = table(counted.scenarios, style);
   out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
   if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
+  if (explanation !== undefined) {
+    const title = style(printable(`${explanation.test} seed ${explanation.seed}: ${explanation.violation.id}`), 'bold');
+    out.push('', title, ...formatExplanation(explanation).map((line) => `  ${line}`));
+  }
   out.push('', ...verdictLines(collected, style));
   const firstFailure = counted.groups[0]?.runs[0];
   if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, sources)}`);

@@ -3,7 +3,7 @@
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
  */
 import { printable } from '../../core/base/bytes.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { renderField, type StructuredMessage } from '../base/message.ts';
 import type { Moment, Recorder } from '../run/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -58,8 +58,10 @@ export interface LocalAction extends ActionBase, Pick<LocalStep, 'kind' | 'text'
   readonly path?: string;
   /** The id of the client operation that it is. */
   readonly operation?: number;
-  /** Whether a fault has undone or damaged it, as a crash does to an unsynced write. */
+  /** Whether it failed, or a fault may have undone it, as a crash may an unsynced write. */
   readonly isHit?: boolean;
+  /** The event of that fault, if it is known. */
+  readonly hitBy?: number;
 }
 
 export type Action = MessageAction | LocalAction;
@@ -69,9 +71,18 @@ export function momentOf(trace: Trace, event: number): Moment {
   return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
 }
 
+/** Returns the action that consists of one trace event. */
+export function localAction({ trace, recorder }: Capture, kind: LocalAction['kind'], event: number, label: StructuredMessage): LocalAction {
+  const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
+  return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
+}
+
 /** The text that describes an action, without its outcome. */
 export function textOf(action: Action): string {
-  return action.kind === 'message' ? action.request.label : (action.text ?? action.label.message);
+  if (action.kind === 'message') return action.request.label;
+  // The label of a change that a crash may have undone wraps the original one.
+  const { change } = action.label.fields;
+  return action.text ?? renderField('change', change ?? action.label);
 }
 
 /** Equal for actions in which the same machine does the same thing. */
@@ -100,6 +111,12 @@ export function isHit(action: Action): boolean {
   return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || !leg.arrival);
 }
 
+/** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */
+export function isText(bytes: string): boolean {
+  // oxlint-disable-next-line no-control-regex
+  return !/[\0-\x08\x0e-\x1f]/.test(bytes);
+}
+
 /** The lanes that take part in an action. */
 export function lanesOf(action: Action): number[] {
   return action.kind === 'message' ? [action.lane, action.to] : [action.lane];
@@ -113,5 +130,5 @@ export function abridge(text: string, length: number): string {
   const line = printable(text.slice(0, 4 * length).replaceAll(/\s+/g, ' ')).trim();
   if (line.length <= length) return line;
   const words = line.slice(0, length).replace(/[^\s,{(?&]*$/, '');
-  return `${(words === '' ? line.slice(0, length - 1) : words).trimEnd()}\u2026`;
+  return `${words === '' ? line.slice(0, length - 1) : words}\u2026`;
 }

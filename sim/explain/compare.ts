@@ -37,7 +37,6 @@ function outcomeInTime(action: Action, endNs: number): string {
 }
 
 function isSameBehaviour(a: Action, b: Action, endNs: number): boolean {
-  if (a.kind === 'file' && b.kind === 'file') return a.path === b.path;
   return identityOf(a) === identityOf(b) && outcomeInTime(a, endNs) === outcomeInTime(b, endNs);
 }
 
@@ -73,6 +72,8 @@ export function describeDifference({ failing, passing }: Difference, machine: st
       machine,
       passing: phrase(passing as Action),
     });
+  if (passing !== undefined && failing.kind === 'process' && passing.kind !== 'process')
+    return msg('explain/interrupted', '{machine} ends before it gets to: {passing}', { machine, passing: phrase(passing) });
   if (passing === undefined)
     return msg('explain/only-failing', 'only in the failing run does {machine} get to: {failing}', {
       machine,
@@ -106,18 +107,15 @@ export function counterparts(
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
-  // A crash changes the label of a write, but not its place in the sequence.
-  const keyOf = (action: Action): string =>
-    action.kind === 'file' ? `${action.lane} ${action.path}` : identityOf(action);
-  const [ours, theirs] = [groupBy(failing.all, keyOf), groupBy(passing.all, keyOf)];
+  const [ours, theirs] = [groupBy(failing.all, identityOf), groupBy(passing.all, identityOf)];
   const found = selected.flatMap(
-    (action) => theirs.get(keyOf(action))?.[ours.get(keyOf(action))?.indexOf(action) ?? -1] ?? [],
+    (action) => theirs.get(identityOf(action))?.[ours.get(identityOf(action))?.indexOf(action) ?? -1] ?? [],
   );
   return [...new Set([...found, ...(difference?.passing === undefined ? [] : [difference.passing])])];
 }
 
 function keyOfStep({ step, action }: PlacedStep): string {
-  if (action?.kind === 'file') return `file ${action.lane} ${action.path}`;
+  if (action?.kind === 'file') return identityOf(action);
   const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
   return `${step.kind} ${place} ${step.label.message}`;
 }

@@ -16,7 +16,7 @@ import type { ByteStream, HeaderList, Moment, RecordedCall, Transfer } from '../
 import type { Payload } from '../trace/explanation.ts';
 import { argument, dropReasons, Kind, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Action, type Capture, type Leg, type MessageAction, momentOf } from './action.ts';
+import { abridge, type Action, type Capture, isText, type Leg, type MessageAction, momentOf } from './action.ts';
 import { decodeConnection, type Exchange, type WireInput, type WireMessage } from './wire.ts';
 
 const bodyLengthMax = 2048;
@@ -116,11 +116,9 @@ function payloadOf(title: string, headers: HeaderList | undefined, body: string)
   };
 }
 
-/** Decodes a body as text. Binary data is only counted, because it may hold credentials in any form. */
 function bodyText(bytes: string): string {
   const start = bytes.slice(0, 4 * bodyLengthMax + 4);
-  // oxlint-disable-next-line no-control-regex
-  return /[\0-\x08\x0e-\x1f]/.test(start) ? `(${bytes.length} bytes)` : toText(start as ByteString);
+  return isText(start) ? toText(start as ByteString) : `(${bytes.length} bytes)`;
 }
 
 /** Returns the transfer that includes the byte before `end`. */
@@ -389,9 +387,9 @@ function describeInvocation({ description, kind, key, value, expected }: EventJs
 }
 
 /** The text of a `return` is JSON, or else the message of an error. */
-function describeResult(text: string, status: string): string {
+function describeResult(text: string, status: string, isRead: boolean): string {
   if (!text.startsWith('{"') && text !== '{}')
-    return status === 'ok' ? text.replace(/^null$/, 'absent') : text;
+    return status === 'ok' ? text.replace(/^null$/, isRead ? 'absent' : status) : text;
   const { description, value, ...rest } = JSON.parse(text) as EventJson;
   if (typeof description === 'string')
     return description === 'unknown' ? 'no response in time' : compact(description);
@@ -421,7 +419,7 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
     const result =
       returned === undefined
         ? ''
-        : describeResult(trace.text(returned, argument('return', 'text')), status ?? '');
+        : describeResult(trace.text(returned, argument('return', 'text')), status ?? '', text.startsWith('get '));
     const ofKind = (kind: number): number[] => events.filter((event) => trace.kinds[event] === kind);
     const endOf = (send: number): number | undefined =>
       events.find((event) => trace.causes[event] === send && trace.lanes[event] === trace.arg(send, 0));

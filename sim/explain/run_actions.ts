@@ -12,9 +12,10 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { parseLogLine } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/logs.ts';
-import { argument, diskErrorNames, Kind, roleNames } from '../trace/kinds.ts';
+import { Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Action, type Capture, type LocalAction, momentOf } from './action.ts';
+import { abridge, type Action, type Capture, type LocalAction, localAction } from './action.ts';
+import { fileActions } from './files.ts';
 import { messagesOf } from './messages.ts';
 
 const labelMax = 80;
@@ -95,17 +96,7 @@ export class RunActions {
 }
 
 /** The events of an action, besides deliveries, that a process can be given as an input. */
-const inputKinds = new Set([Kind.boot, Kind.syncDone, Kind.invoke, Kind.return]);
-
-function localAction(
-  { trace, recorder }: Capture,
-  kind: LocalAction['kind'],
-  event: number,
-  label: StructuredMessage,
-): LocalAction {
-  const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
-  return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
-}
+const inputKinds = new Set([Kind.boot, Kind.process, Kind.syncDone, Kind.invoke, Kind.return]);
 
 // --- Logs
 
@@ -151,73 +142,6 @@ function describeLog({ text, fields: json }: LogLine): Pick<LocalAction, 'label'
   };
 }
 
-// --- Files
-
-function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalAction[] {
-  const { trace } = capture;
-  const actions: LocalAction[] = [];
-  /** By lane: the indexes in `actions` of the writes that no completed sync covers. */
-  const unsynced = new Map<number, number[]>();
-  for (let event = 0; event < trace.length; event++) {
-    const [kind, lane] = [trace.kinds[event], trace.lanes[event] as number];
-    if (skipped.has(lane) || !fileKinds.has(kind as number)) continue;
-    const pending = unsynced.get(lane) ?? [];
-    const path = trace.text(event, kind === Kind.diskFault || kind === Kind.rename ? 1 : 0);
-    const file = `/${path}`;
-    const add = (label: StructuredMessage, more: Partial<LocalAction> = {}): number =>
-      actions.push({ ...localAction(capture, 'file', event, label), path, ...more }) - 1;
-    if (kind === Kind.write) {
-      const bytes = trace.arg(event, argument('write', 'bytes'));
-      const at = add(msg('explain/write', 'writes {bytes} bytes to {file}', { bytes, file }));
-      unsynced.set(lane, pending);
-      pending.push(at);
-    } else if (kind === Kind.syncDone) {
-      const [start, error] = [trace.causes[event] as number, diskErrorNames[trace.arg(event, 1)] ?? ''];
-      const origin = { cause: trace.causes[start] ?? -1, source: capture.recorder.sources.get(start) };
-      if (error !== 'none')
-        add(msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }), {
-          ...origin,
-          isHit: true,
-        });
-      else {
-        add(msg('explain/sync', 'has synced {file}', { file }), origin);
-        unsynced.set(
-          lane,
-          pending.filter((at) => actions[at]?.path !== path || (actions[at]?.order ?? 0) > start),
-        );
-      }
-    } else if (kind === Kind.rename) {
-      const from = trace.text(event, 0);
-      add(msg('explain/rename', 'renames {from} to {file}', { from: `/${from}`, file }));
-      for (const at of pending) if (actions[at]?.path === from) actions[at] = { ...actions[at], path };
-    } else if (kind === Kind.truncate)
-      add(msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file, bytes: trace.arg(event, 1) }));
-    else if (kind === Kind.remove) add(msg('explain/remove', 'removes {file}', { file }));
-    else if (kind === Kind.diskFault)
-      add(msg('explain/disk-fault', '{fault} in {file}', { fault: trace.text(event, 0), file }), {
-        isHit: true,
-      });
-    else {
-      const outcome = trace.text(event, argument('crash', 'text'));
-      for (const at of outcome === '' ? [] : pending) {
-        const write = actions[at] as LocalAction;
-        const label = msg('explain/unsynced', '{write}, not synced before the power loss', {
-          write: write.label,
-        });
-        actions[at] = { ...write, label, isHit: true };
-      }
-      unsynced.delete(lane);
-    }
-  }
-  return actions;
-}
-
-const fileKinds = new Set(
-  (['write', 'syncDone', 'rename', 'truncate', 'remove', 'diskFault', 'crash'] as const).map(
-    (name) => Kind[name],
-  ),
-);
-
 // --- Processes and services
 
 function processActions(capture: Capture): LocalAction[] {
@@ -229,20 +153,16 @@ function processActions(capture: Capture): LocalAction[] {
       ? action(event, msg('explain/restarts', 'starts again'))
       : action(event, msg('explain/starts', 'starts')),
   );
-  const losses = eventsOfKind(trace, 'crash').flatMap((event) => {
-    const outcome = trace.text(event, argument('crash', 'text'));
-    // Unsynced data that survives explains nothing.
-    if (!outcome.includes('lost')) return [];
-    const label = msg('explain/lost-data', 'loses unsynced data (sectors of {outcome})', {
-      outcome: abridge(outcome, labelMax),
-    });
-    return { ...action(event, label), text: outcome.slice(0, textMax), isHit: true };
+  const changes = eventsOfKind(trace, 'process').flatMap((event) => {
+    const [name, change, code] = [trace.text(event, 0), processChangeNames[trace.arg(event, 1)], trace.arg(event, 2)];
+    if (change === 'started') return action(event, msg('explain/process-starts', 'starts the process {name}', { name }));
+    return change === 'exited' ? action(event, msg('explain/process-exits', 'its process {name} exits with code {code}', { name, code })) : [];
   });
   // A kill is shown as the fault that it is.
   const failures = eventsOfKind(trace, 'failed').filter((event) => trace.text(event, 0) !== 'killed');
   return [
     ...boots,
-    ...losses,
+    ...changes,
     ...eventsOfKind(trace, 'stopped').map((event) =>
       action(event, msg('explain/exits', 'exits with code 0')),
     ),

@@ -12,7 +12,8 @@
  * The rules know nothing about any program or service. They decide only what is shown: each row states a fact of
  * the run, whether or not it matters.
  */
-import type { MessageField } from '../base/message.ts';
+import { formatShortTime } from '../faults/schedule.ts';
+import { type MessageField, msg } from '../base/message.ts';
 import type { StateRead } from '../run/recorder.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
@@ -71,7 +72,7 @@ const Score = {
   min: 40,
 } as const;
 /** The faults that stop a process in the middle of what it is doing. */
-const interruptions = new Set(['crash', 'kill', 'stop', 'pause']);
+const interruptions = new Set(['crash', 'kill', 'stop', 'pause', 'upgrade']);
 /** What each step along a chain of causes costs. */
 const stepCost = 7;
 
@@ -133,7 +134,7 @@ class Selector {
   }
 
   private nominate(action: Action | undefined, score: number): void {
-    if (action === undefined || !this.isInTime(action)) return;
+    if (action === undefined || !this.isInTime(action) || isFirstStart(action)) return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 
@@ -147,7 +148,10 @@ class Selector {
   private addEvidence(action: Action, score: number): void {
     this.evidence.add(action);
     this.nominate(action, score);
-    this.addAncestors(this.run.parentOf(action), score - 2 * stepCost, action);
+    const parent = this.run.parentOf(action);
+    // A client's previous operation merely came first.
+    if (action.operation === undefined) this.addAncestors(parent, score - 2 * stepCost, action);
+    if (action.kind === 'log') this.addRecentChanges(action, score - 30);
     // What the program went on to do in the same turn, and what the action set off.
     const siblings = this.actions.filter(
       ({ lane, cause, order, atNs }) =>
@@ -155,6 +159,13 @@ class Selector {
     );
     for (const next of siblings.slice(0, 3)) this.nominate(next, score - (isHit(next) ? 12 : 50));
     this.addDescendants(action, score - 12, 3);
+  }
+
+  /** A program's state is not traced, but its last changes to files are the closest thing to it. */
+  private addRecentChanges({ lane, order, atNs }: Action, score: number): void {
+    const own = this.actions.filter((action) => action.lane === lane && action.order < order).slice(-4);
+    for (const [age, action] of own.reverse().entries())
+      if (action.kind === 'file' && atNs - action.atNs < inFlightNs) this.nominate(action, score - 3 * age);
   }
 
   /** Nominates a chain of causes. It ends where it starts to repeat itself, as a polling loop does. */
@@ -165,8 +176,15 @@ class Selector {
       if (shapes.has(shapeOf(action)) || isFirstStart(action)) return;
       shapes.add(shapeOf(action));
       this.nominate(action, left);
+      for (const other of this.readTogetherWith(action)) this.nominate(other, left - 1);
       action = this.run.parentOf(action);
     }
+  }
+
+  private readTogetherWith(action: Action): Action[] {
+    if (action.kind !== 'message' || action.request.framing === undefined) return [];
+    const { arrival } = action.request;
+    return this.actions.filter((other) => other.kind === 'message' && other.request.arrival === arrival).slice(-2);
   }
 
   /** Nominates what an action set off on other machines, above all what then went wrong. */
@@ -280,7 +298,23 @@ class Selector {
       const score = lanes.has(lane) || lanes.size === 0 ? Score.last : Score.min;
       this.nominate(last, last !== undefined && isHit(last) ? score + 2 * stepCost : score);
       this.addAncestors(last && this.run.parentOf(last), score - stepCost, last);
+      if (last !== undefined && this.isSilentSince(last)) {
+        const label = msg('explain/silent', 'has sent, logged and written nothing since {since}', { since: formatShortTime(last.atNs) });
+        const order = this.endOrder < 0 ? this.run.capture.trace.length : this.endOrder;
+        this.nominate({ kind: 'process', lane, atNs: this.endNs, order, cause: -1, events: last.events, label }, Score.hit);
+      }
     }
+  }
+
+  /** Whether a running program falls silent after this action, although it goes on in the passing run. */
+  private isSilentSince(last: Action): boolean {
+    const { lane, atNs } = last;
+    const sinceNs = atNs + (this.endNs - atNs) / 2;
+    const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
+    const hasResponded = this.actions.some(
+      (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
+    );
+    return this.endNs - atNs > 20 * inFlightNs && !hasResponded && this.input.passing?.run.all.some(isLater) === true;
   }
 
   // --- Faults and services
@@ -309,10 +343,11 @@ class Selector {
   private addConsequences(episode: Episode, penalty: number): void {
     const lanes = this.involvedLanes();
     const victims = this.actions.filter((action) => isHit(action) && hits(episode, action));
+    const messages = victims.filter(({ kind }) => kind === 'message');
     const first =
-      victims.find((action) => this.scores.has(action)) ??
-      victims.find((action) => lanesOf(action).every((lane) => lanes.has(lane))) ??
-      victims[0];
+      messages.find((action) => this.scores.has(action)) ??
+      messages.find((action) => lanesOf(action).every((lane) => lanes.has(lane))) ??
+      messages[0];
     this.nominate(first, Score.hit - penalty);
     if (first !== undefined) {
       const retry = this.actions.find(
@@ -327,8 +362,9 @@ class Selector {
           .slice(0, 2))
           this.nominate(effect, Score.effect - penalty);
     }
-    for (const lost of victims.filter(({ kind }) => kind !== 'message').slice(-3))
-      this.nominate(lost, Score.hit - penalty);
+    const losses = victims.filter(({ kind }) => kind !== 'message').slice(-100).reverse();
+    const distinct = losses.filter((loss, at) => losses.findIndex((each) => shapeOf(each) === shapeOf(loss)) === at);
+    for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
     if (!interruptions.has(episode.kind)) return;
     for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
       const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));
@@ -375,7 +411,9 @@ class Selector {
 function citedBy({ evidence, operations }: Violation, actions: readonly Action[]): Action[] {
   const ofOperations = operations.flatMap((id) => actions.find(({ operation }) => operation === id) ?? []);
   const ofEvents = evidence.flatMap((event) => actions.find(({ events }) => events.includes(event)) ?? []);
-  return [...new Set([...ofOperations, ...ofEvents])].slice(0, evidenceMax);
+  // Of many lines that report the same thing, the first shows the cause as well as any.
+  const isRepetitive = ofEvents.length > 2 && new Set(ofEvents.map(textOf)).size === 1;
+  return [...new Set([...ofOperations, ...ofEvents.slice(0, isRepetitive ? 1 : undefined)])].slice(0, evidenceMax);
 }
 
 function isFirstStart(action: Action): boolean {
@@ -385,7 +423,10 @@ function isFirstStart(action: Action): boolean {
 /** Whether a fault was active, in the right place, while the action was under way. */
 function hits(episode: Episode, action: Action): boolean {
   const { atNs, endNs = Infinity, lanes, targets, isOnLinks } = episode;
-  if (action.kind !== 'message') return !isOnLinks && targets.includes(action.lane) && action.atNs <= endNs;
+  if (action.kind !== 'message')
+    return action.hitBy === undefined
+      ? targets.includes(action.lane) && action.atNs >= atNs && action.atNs <= endNs
+      : action.hitBy === episode.event;
   const isPlaced = isOnLinks
     ? lanes.length === 0 ||
       (lanesOf(action).every((lane) => lanes.includes(lane)) &&

@@ -75,7 +75,7 @@ export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): Mess
     return {
       status: 'delayed',
       arrivedNs,
-      note: msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }),
+      note: framing === undefined ? msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }) : msg('explain/delayed-framing', 'held up until {atNs} ({obstacle}), then {framing}', { atNs, obstacle, framing }),
     };
   const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });
   return { status: 'lost', arrivedNs, note };

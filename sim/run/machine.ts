@@ -354,10 +354,11 @@ class DiskBridge implements DiskHost {
     this.world.scheduler.schedule(atNs, WorldEvent.diskDone, this.machine, id, 0, null);
   }
 
-  onWrite(path: string, offsetBytes: number, lengthBytes: number): void {
+  onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void {
     const { text, isWatched } = this.known(path);
     if (isWatched) this.watch?.onWrite();
-    this.world.trace.add(kindWrite, this.machine, this.causeNow(), text, offsetBytes, lengthBytes);
+    const event = this.world.trace.add(kindWrite, this.machine, this.causeNow(), text, offsetBytes, lengthBytes);
+    if (data !== undefined) this.world.recorder?.onFileWrite(event, data);
   }
 
   onSyncStart(id: number, path: string, bytes: number): void {

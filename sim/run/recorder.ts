@@ -1,6 +1,6 @@
 /**
  * Captures what a run's trace leaves out: source lines, the bytes on each TCP connection, the contents of
- * datagrams, the services' own events, and what a failing property read. sim/explain interprets it.
+ * datagrams and files, the services' own events, and what a failing property read. sim/explain interprets it.
  *
  * A world has a recorder only in a replay that asks for one. The recorder is passive. It adds nothing to the
  * trace, schedules nothing and draws no random number, so the replay has the digest of the original run.
@@ -83,6 +83,7 @@ interface Actor {
 
 /** Bytes beyond this total are counted but not kept. */
 const bytesMax = 64 * 1024 * 1024;
+const fileBytesMax = 256;
 const momentsPerEventMax = 1_048_576;
 
 /** The captured detail of one run. */
@@ -91,6 +92,8 @@ export class Recorder {
   readonly sources = new Map<number, SourceLine>();
   /** The contents of datagrams, by `send` event. */
   readonly datagrams = new Map<number, unknown>();
+  /** The first bytes of each write to a file, by `write` event. */
+  readonly fileWrites = new Map<number, ByteString>();
   readonly streams = new Map<string, ByteStream>();
   readonly calls: RecordedCall[] = [];
   readonly serviceEvents: (Moment & { readonly lane: number; readonly label: StructuredMessage })[] = [];
@@ -142,6 +145,11 @@ export class Recorder {
   onRead(actor: Actor, from: Address, to: Address, count: number): void {
     const { reads } = this.streamOf(from, to);
     reads.push({ ...this.now(actor), end: (reads.at(-1)?.end ?? 0) + count });
+  }
+
+  /** Called for each write to a file. */
+  onFileWrite(event: number, bytes: Uint8Array): void {
+    this.fileWrites.set(event, fromBytes(bytes, 0, Math.min(bytes.length, fileBytesMax)));
   }
 
   /** Starts a call. `event` is its `invoke`, which defaults to the machine's newest event if that is one. */

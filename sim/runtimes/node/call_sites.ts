@@ -27,13 +27,15 @@ const framesMax = 40;
 
 const origins = new WeakMap<object, Origin>();
 let users = 0;
+/** The origin of the simulated operation that is completing, which is no resource of Node's. */
+let completing: Origin | undefined;
 
 function originHere(): Origin {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = framesMax;
   const error = new Error();
   Error.stackTraceLimit = stackTraceLimit;
-  const parent = origins.get(executionAsyncResource());
+  const parent = completing ?? origins.get(executionAsyncResource());
   return parent === undefined || parent.depth >= depthMax
     ? { error, parent: undefined, depth: 0 }
     : { error, parent, depth: parent.depth + 1 };
@@ -51,6 +53,19 @@ const hook = createHook({
 export function trackCallSites(): () => void {
   if (users++ === 0) hook.enable();
   return () => void (--users === 0 && hook.disable());
+}
+
+/** Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller. */
+export function keepOrigin<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
+  const origin = originHere();
+  return (...args) => {
+    completing = origin;
+    try {
+      work(...args);
+    } finally {
+      completing = undefined;
+    }
+  };
 }
 
 /** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */

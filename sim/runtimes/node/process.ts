@@ -31,7 +31,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
-import { trackCallSites, withCallSite } from './call_sites.ts';
+import { keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -170,7 +170,7 @@ export class NodeProcess {
   }
 
   private located(call: NamedCall): NamedCall {
-    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
+    return this.spec.capture === 'sources' ? withCallSite(call, realStackOf) : call;
   }
 
   takeBatch(): NamedCall[] {
@@ -227,9 +227,10 @@ export class NodeProcess {
   awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
     const handle: ActiveHandle = { what: 'operation' };
     this.activeHandles.add(handle);
+    const located = this.spec.capture === 'sources' ? keepOrigin(work) : work;
     return this.bound((...args: Args) => {
       this.activeHandles.delete(handle);
-      work(...args);
+      located(...args);
     });
   }
 

@@ -365,9 +365,7 @@ function badRecovery(events: MemberEvents): ServiceStep[] {
       }),
     ),
     ...step(sectors > 0 ? end : -1, () =>
-      msg('explain/lost-data', 'loses unsynced data (sectors of {outcome})', {
-        outcome: trace.text(end, argument('crash', 'text')),
-      }),
+      msg('etcd-step/loses-sectors', 'loses {sectors} unsynced sectors', { sectors }),
     ),
     ...step(start, () => msg('etcd-step/starts', 'starts again, from what its disk has')),
   ];

@@ -49,7 +49,8 @@ export interface DiskHost {
    * in FIFO order.
    */
   scheduleCompletion(id: number, atNs: number): void;
-  onWrite(path: string, offsetBytes: number, lengthBytes: number): void;
+  /** `data` is valid only during the call. It is absent if the file was merely given its name. */
+  onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void;
   /**
    * Called when a sync starts. `bytes` is the amount of data that it will make durable. For `syncDirectory`,
    * `path` is the directory.
@@ -122,7 +123,7 @@ export class VirtualDisk implements Disk {
     }
     if (file.links > 0) this.usedBytes += growth;
     file.write(offsetBytes, written);
-    this.host.onWrite(path, offsetBytes, written.length);
+    this.host.onWrite(path, offsetBytes, written.length, written);
     return null;
   }
 
