@@ -223,7 +223,13 @@ function finish(
   const same = at === file.trace.length && at === original.trace.length;
   const forkOf = { digest: original.info.digest, atNs, name };
   if (flags.json === true) {
-    printJson({ fork: forkOf, firstDifference: same ? null : at, ...file.info, detail: undefined, files: written });
+    printJson({
+      fork: forkOf,
+      firstDifference: same ? null : at,
+      ...file.info,
+      detail: undefined,
+      files: written,
+    });
   } else {
     const firstEvent = at < file.trace.length ? formatEvent(file, at) : 'the fork ends there';
     const rows = [

@@ -61,7 +61,9 @@ function printComparison(
   if (replayed.info.digest === digest) {
     const footer = [formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`)];
     const { explanation } = recorded.info;
-    return print(formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style));
+    return print(
+      formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style),
+    );
   }
   const rows = [
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),

@@ -126,7 +126,10 @@ async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
 }
 
 /** Repeats a failed run to explain it, and writes its trace and report next to the results. */
-function explainFailure(result: SwarmResult | undefined, { scenarios, settings, file: results }: SwarmOptions) {
+function explainFailure(
+  result: SwarmResult | undefined,
+  { scenarios, settings, file: results }: SwarmOptions,
+) {
   // A run that did not finish may never finish, and one of an earlier session may be of another scenario.
   const chosen = scenarios.find(({ scenario }) => scenario.name === result?.scenario);
   if (result === undefined || result.digest === null || chosen === undefined) return undefined;
@@ -136,7 +139,12 @@ function explainFailure(result: SwarmResult | undefined, { scenarios, settings, 
   if (repeated.info.digest !== result.digest) return undefined;
   const file = explained(request, repeated);
   const { explanation } = file.info;
-  return explanation && { explanation, written: writeRunFiles(join(dirname(results), `${scenario.name}-${result.seed}`), file) };
+  return (
+    explanation && {
+      explanation,
+      written: writeRunFiles(join(dirname(results), `${scenario.name}-${result.seed}`), file),
+    }
+  );
 }
 
 interface SwarmOptions {

@@ -180,13 +180,20 @@ const linesShown = 3;
  * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run
  * failed, the command that reproduces it.
  */
-export function formatSwarmReport(collected: CampaignResults, style: Style, explanation?: Explanation): string {
+export function formatSwarmReport(
+  collected: CampaignResults,
+  style: Style,
+  explanation?: Explanation,
+): string {
   const { counted, sources } = collected;
   const out = table(counted.scenarios, style);
   out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
   if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
   if (explanation !== undefined) {
-    const title = style(printable(`${explanation.test} seed ${explanation.seed}: ${explanation.violation.id}`), 'bold');
+    const title = style(
+      printable(`${explanation.test} seed ${explanation.seed}: ${explanation.violation.id}`),
+      'bold',
+    );
     out.push('', title, ...formatExplanation(explanation).map((line) => `  ${line}`));
   }
   out.push('', ...verdictLines(collected, style));

@@ -72,7 +72,12 @@ export function momentOf(trace: Trace, event: number): Moment {
 }
 
 /** Returns the action that consists of one trace event. */
-export function localAction({ trace, recorder }: Capture, kind: LocalAction['kind'], event: number, label: StructuredMessage): LocalAction {
+export function localAction(
+  { trace, recorder }: Capture,
+  kind: LocalAction['kind'],
+  event: number,
+  label: StructuredMessage,
+): LocalAction {
   const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
   return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
 }

@@ -64,7 +64,11 @@ export function firstDifference(
 }
 
 /** Describes a difference in one sentence. */
-export function describeDifference({ failing, passing }: Difference, machine: string, endNs: number): StructuredMessage {
+export function describeDifference(
+  { failing, passing }: Difference,
+  machine: string,
+  endNs: number,
+): StructuredMessage {
   const phrase = (action: Action): string =>
     abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
   if (failing === undefined)
@@ -73,7 +77,10 @@ export function describeDifference({ failing, passing }: Difference, machine: st
       passing: phrase(passing as Action),
     });
   if (passing !== undefined && failing.kind === 'process' && passing.kind !== 'process')
-    return msg('explain/interrupted', '{machine} ends before it gets to: {passing}', { machine, passing: phrase(passing) });
+    return msg('explain/interrupted', '{machine} ends before it gets to: {passing}', {
+      machine,
+      passing: phrase(passing),
+    });
   if (passing === undefined)
     return msg('explain/only-failing', 'only in the failing run does {machine} get to: {failing}', {
       machine,

@@ -52,20 +52,35 @@ class DiskActions {
     else if (kind === Kind.rename) {
       const [from, path] = [trace.text(event, 0), trace.text(event, 1)];
       for (const change of this.unsynced) if (change.path === from) change.path = path;
-      this.addName(event, path, msg('explain/rename', 'renames {from} to {file}', { from: `/${from}`, file: `/${path}` }));
+      this.addName(
+        event,
+        path,
+        msg('explain/rename', 'renames {from} to {file}', { from: `/${from}`, file: `/${path}` }),
+      );
     } else if (kind === Kind.remove) {
       const path = trace.text(event, 0);
       this.addName(event, path, msg('explain/remove', 'removes {file}', { file: `/${path}` }));
     } else if (kind === Kind.truncate) {
       const [path, bytes] = [trace.text(event, 0), trace.arg(event, 1)];
-      this.add(event, path, msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file: `/${path}`, bytes }));
+      this.add(
+        event,
+        path,
+        msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file: `/${path}`, bytes }),
+      );
     } else if (kind === Kind.diskFault) {
       const [fault, path] = [trace.text(event, 0), trace.text(event, 1)];
-      this.add(event, path, msg('explain/disk-fault', '{fault} in {file}', { fault, file: `/${path}` }), { isHit: true });
+      this.add(event, path, msg('explain/disk-fault', '{fault} in {file}', { fault, file: `/${path}` }), {
+        isHit: true,
+      });
     }
   }
 
-  private add(event: number, path: string, label: StructuredMessage, more: Partial<LocalAction> = {}): number {
+  private add(
+    event: number,
+    path: string,
+    label: StructuredMessage,
+    more: Partial<LocalAction> = {},
+  ): number {
     return this.actions.push({ ...localAction(this.capture, 'file', event, label), path, ...more }) - 1;
   }
 
@@ -75,7 +90,11 @@ class DiskActions {
 
   private onWrite(event: number, path: string): void {
     const { trace, recorder } = this.capture;
-    const [start, bytes, file] = [recorder.fileWrites.get(event), trace.arg(event, argument('write', 'bytes')), `/${path}`];
+    const [start, bytes, file] = [
+      recorder.fileWrites.get(event),
+      trace.arg(event, argument('write', 'bytes')),
+      `/${path}`,
+    ];
     // The creation of a file says nothing that the write which follows it does not.
     if (start === undefined || bytes === 0) return;
     const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
@@ -88,20 +107,33 @@ class DiskActions {
 
   private onSync(event: number, path: string): void {
     const { trace, recorder } = this.capture;
-    const [start, error, file] = [trace.causes[event] as number, diskErrorNames[trace.arg(event, 1)] ?? '', `/${path}`];
+    const [start, error, file] = [
+      trace.causes[event] as number,
+      diskErrorNames[trace.arg(event, 1)] ?? '',
+      `/${path}`,
+    ];
     const origin = { cause: trace.causes[start] ?? -1, source: recorder.sources.get(start) };
     if (error !== 'none') {
-      this.add(event, path, msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }), { ...origin, isHit: true });
+      this.add(
+        event,
+        path,
+        msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error }),
+        { ...origin, isHit: true },
+      );
       return;
     }
     this.add(event, path, msg('explain/sync', 'has synced {file}', { file }), origin);
-    this.unsynced = this.unsynced.filter((change) => change.path !== path || (this.actions[change.at]?.order ?? 0) > start);
+    this.unsynced = this.unsynced.filter(
+      (change) => change.path !== path || (this.actions[change.at]?.order ?? 0) > start,
+    );
   }
 
   /** The event's text lists what was kept and lost: `data/log: kept 1, lost 2; names: lost 1`. */
   private onCrash(event: number): void {
     const { trace } = this.capture;
-    const losses = [...trace.text(event, argument('crash', 'text')).matchAll(/(?:^|; )([^;]*): (?:kept \d+, )?lost (\d+)/g)];
+    const losses = [
+      ...trace.text(event, argument('crash', 'text')).matchAll(/(?:^|; )([^;]*): (?:kept \d+, )?lost (\d+)/g),
+    ];
     const hit = { isHit: true, hitBy: trace.causes[event] as number };
     for (const { at, path, isName } of this.unsynced.splice(0)) {
       if (!losses.some(([, lost]) => lost === (isName ? 'names' : path))) continue;
@@ -111,11 +143,16 @@ class DiskActions {
         : msg('explain/unsynced', '{change} (not synced before the crash)', { change });
       this.actions[at] = { ...action, ...hit, label };
     }
-    const parts = losses.slice(0, 3).map(([, path, count]) =>
-      path === 'names'
-        ? msg('explain/lost-names', 'changes to directories ({count})', { count: Number(count) })
-        : msg('explain/lost-sectors', 'sectors of {file} ({count})', { file: `/${path}`, count: Number(count) }),
-    );
+    const parts = losses
+      .slice(0, 3)
+      .map(([, path, count]) =>
+        path === 'names'
+          ? msg('explain/lost-names', 'changes to directories ({count})', { count: Number(count) })
+          : msg('explain/lost-sectors', 'sectors of {file} ({count})', {
+              file: `/${path}`,
+              count: Number(count),
+            }),
+      );
     if (parts.length === 0) return;
     const label = msg('explain/lost-data', 'loses unsynced {parts}', { parts });
     this.actions.push({ ...localAction(this.capture, 'process', event, label), ...hit });

@@ -16,7 +16,15 @@ import type { ByteStream, HeaderList, Moment, RecordedCall, Transfer } from '../
 import type { Payload } from '../trace/explanation.ts';
 import { argument, dropReasons, Kind, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Action, type Capture, isText, type Leg, type MessageAction, momentOf } from './action.ts';
+import {
+  abridge,
+  type Action,
+  type Capture,
+  isText,
+  type Leg,
+  type MessageAction,
+  momentOf,
+} from './action.ts';
 import { decodeConnection, type Exchange, type WireInput, type WireMessage } from './wire.ts';
 
 const bodyLengthMax = 2048;
@@ -419,7 +427,11 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
     const result =
       returned === undefined
         ? ''
-        : describeResult(trace.text(returned, argument('return', 'text')), status ?? '', text.startsWith('get '));
+        : describeResult(
+            trace.text(returned, argument('return', 'text')),
+            status ?? '',
+            text.startsWith('get '),
+          );
     const ofKind = (kind: number): number[] => events.filter((event) => trace.kinds[event] === kind);
     const endOf = (send: number): number | undefined =>
       events.find((event) => trace.causes[event] === send && trace.lanes[event] === trace.arg(send, 0));

@@ -154,9 +154,19 @@ function processActions(capture: Capture): LocalAction[] {
       : action(event, msg('explain/starts', 'starts')),
   );
   const changes = eventsOfKind(trace, 'process').flatMap((event) => {
-    const [name, change, code] = [trace.text(event, 0), processChangeNames[trace.arg(event, 1)], trace.arg(event, 2)];
-    if (change === 'started') return action(event, msg('explain/process-starts', 'starts the process {name}', { name }));
-    return change === 'exited' ? action(event, msg('explain/process-exits', 'its process {name} exits with code {code}', { name, code })) : [];
+    const [name, change, code] = [
+      trace.text(event, 0),
+      processChangeNames[trace.arg(event, 1)],
+      trace.arg(event, 2),
+    ];
+    if (change === 'started')
+      return action(event, msg('explain/process-starts', 'starts the process {name}', { name }));
+    return change === 'exited'
+      ? action(
+          event,
+          msg('explain/process-exits', 'its process {name} exits with code {code}', { name, code }),
+        )
+      : [];
   });
   // A kill is shown as the fault that it is.
   const failures = eventsOfKind(trace, 'failed').filter((event) => trace.text(event, 0) !== 'killed');

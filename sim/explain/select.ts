@@ -184,7 +184,9 @@ class Selector {
   private readTogetherWith(action: Action): Action[] {
     if (action.kind !== 'message' || action.request.framing === undefined) return [];
     const { arrival } = action.request;
-    return this.actions.filter((other) => other.kind === 'message' && other.request.arrival === arrival).slice(-2);
+    return this.actions
+      .filter((other) => other.kind === 'message' && other.request.arrival === arrival)
+      .slice(-2);
   }
 
   /** Nominates what an action set off on other machines, above all what then went wrong. */
@@ -299,9 +301,14 @@ class Selector {
       this.nominate(last, last !== undefined && isHit(last) ? score + 2 * stepCost : score);
       this.addAncestors(last && this.run.parentOf(last), score - stepCost, last);
       if (last !== undefined && this.isSilentSince(last)) {
-        const label = msg('explain/silent', 'has sent, logged and written nothing since {since}', { since: formatShortTime(last.atNs) });
+        const label = msg('explain/silent', 'has sent, logged and written nothing since {since}', {
+          since: formatShortTime(last.atNs),
+        });
         const order = this.endOrder < 0 ? this.run.capture.trace.length : this.endOrder;
-        this.nominate({ kind: 'process', lane, atNs: this.endNs, order, cause: -1, events: last.events, label }, Score.hit);
+        this.nominate(
+          { kind: 'process', lane, atNs: this.endNs, order, cause: -1, events: last.events, label },
+          Score.hit,
+        );
       }
     }
   }
@@ -314,7 +321,11 @@ class Selector {
     const hasResponded = this.actions.some(
       (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
     );
-    return this.endNs - atNs > 20 * inFlightNs && !hasResponded && this.input.passing?.run.all.some(isLater) === true;
+    return (
+      this.endNs - atNs > 20 * inFlightNs &&
+      !hasResponded &&
+      this.input.passing?.run.all.some(isLater) === true
+    );
   }
 
   // --- Faults and services
@@ -362,8 +373,13 @@ class Selector {
           .slice(0, 2))
           this.nominate(effect, Score.effect - penalty);
     }
-    const losses = victims.filter(({ kind }) => kind !== 'message').slice(-100).reverse();
-    const distinct = losses.filter((loss, at) => losses.findIndex((each) => shapeOf(each) === shapeOf(loss)) === at);
+    const losses = victims
+      .filter(({ kind }) => kind !== 'message')
+      .slice(-100)
+      .reverse();
+    const distinct = losses.filter(
+      (loss, at) => losses.findIndex((each) => shapeOf(each) === shapeOf(loss)) === at,
+    );
     for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
     if (!interruptions.has(episode.kind)) return;
     for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
@@ -413,7 +429,10 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
   const ofEvents = evidence.flatMap((event) => actions.find(({ events }) => events.includes(event)) ?? []);
   // Of many lines that report the same thing, the first shows the cause as well as any.
   const isRepetitive = ofEvents.length > 2 && new Set(ofEvents.map(textOf)).size === 1;
-  return [...new Set([...ofOperations, ...ofEvents.slice(0, isRepetitive ? 1 : undefined)])].slice(0, evidenceMax);
+  return [...new Set([...ofOperations, ...ofEvents.slice(0, isRepetitive ? 1 : undefined)])].slice(
+    0,
+    evidenceMax,
+  );
 }
 
 function isFirstStart(action: Action): boolean {

@@ -75,7 +75,14 @@ export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): Mess
     return {
       status: 'delayed',
       arrivedNs,
-      note: framing === undefined ? msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle }) : msg('explain/delayed-framing', 'held up until {atNs} ({obstacle}), then {framing}', { atNs, obstacle, framing }),
+      note:
+        framing === undefined
+          ? msg('explain/delayed', 'held up until {atNs} ({obstacle})', { atNs, obstacle })
+          : msg('explain/delayed-framing', 'held up until {atNs} ({obstacle}), then {framing}', {
+              atNs,
+              obstacle,
+              framing,
+            }),
     };
   const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });
   return { status: 'lost', arrivedNs, note };

@@ -62,7 +62,9 @@ const tlsHeaderBytes = 5;
 
 /** Skips the one record of a simulated TLS handshake. What follows it is not encrypted. */
 function startOf(bytes: string): number {
-  return bytes.startsWith('\x16\x03') && bytes.length >= tlsHeaderBytes ? tlsHeaderBytes + bigEndian(bytes, 3, 2) : 0;
+  return bytes.startsWith('\x16\x03') && bytes.length >= tlsHeaderBytes
+    ? tlsHeaderBytes + bigEndian(bytes, 3, 2)
+    : 0;
 }
 
 function unpaired(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {

@@ -357,7 +357,14 @@ class DiskBridge implements DiskHost {
   onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void {
     const { text, isWatched } = this.known(path);
     if (isWatched) this.watch?.onWrite();
-    const event = this.world.trace.add(kindWrite, this.machine, this.causeNow(), text, offsetBytes, lengthBytes);
+    const event = this.world.trace.add(
+      kindWrite,
+      this.machine,
+      this.causeNow(),
+      text,
+      offsetBytes,
+      lengthBytes,
+    );
     if (data !== undefined) this.world.recorder?.onFileWrite(event, data);
   }
 

@@ -56,7 +56,9 @@ export function trackCallSites(): () => void {
 }
 
 /** Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller. */
-export function keepOrigin<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
+export function keepOrigin<Args extends unknown[]>(
+  work: (...args: Args) => unknown,
+): (...args: Args) => void {
   const origin = originHere();
   return (...args) => {
     completing = origin;
