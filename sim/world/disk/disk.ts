@@ -49,7 +49,7 @@ export interface DiskHost {
    * in FIFO order.
    */
   scheduleCompletion(id: number, atNs: number): void;
-  /** `data` is valid only during the call. It is absent if the file was merely given its name. */
+  /** `data` is valid only during the call. It is absent if the file was merely given its name, or if the bytes are computed on demand. */
   onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void;
   /**
    * Called when a sync starts. `bytes` is the amount of data that it will make durable. For `syncDirectory`,
@@ -123,7 +123,7 @@ export class VirtualDisk implements Disk {
     }
     if (file.links > 0) this.usedBytes += growth;
     file.write(offsetBytes, written);
-    this.host.onWrite(path, offsetBytes, written.length, written);
+    this.host.onWrite(path, offsetBytes, written.length, written instanceof Uint8Array ? written : undefined);
     return null;
   }
 
