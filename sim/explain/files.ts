@@ -143,16 +143,14 @@ class DiskActions {
         : msg('explain/unsynced', '{change} (not synced before the crash)', { change });
       this.actions[at] = { ...action, ...hit, label };
     }
-    const parts = losses
-      .slice(0, 3)
-      .map(([, path, count]) =>
-        path === 'names'
-          ? msg('explain/lost-names', 'changes to directories ({count})', { count: Number(count) })
-          : msg('explain/lost-sectors', 'sectors of {file} ({count})', {
-              file: `/${path}`,
-              count: Number(count),
-            }),
-      );
+    const parts = losses.slice(0, 3).map(([, path, count]) =>
+      path === 'names'
+        ? msg('explain/lost-names', 'changes to directories ({count})', { count: Number(count) })
+        : msg('explain/lost-sectors', 'sectors of {file} ({count})', {
+            file: `/${path}`,
+            count: Number(count),
+          }),
+    );
     if (parts.length === 0) return;
     const label = msg('explain/lost-data', 'loses unsynced {parts}', { parts });
     this.actions.push({ ...localAction(this.capture, 'process', event, label), ...hit });
