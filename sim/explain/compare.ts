@@ -31,9 +31,13 @@ function behaviourOf(run: RunActions): Map<number, Action[]> {
   return groupBy(own, ({ lane }) => lane);
 }
 
-function isSameBehaviour(a: Action, b: Action): boolean {
-  if (a.kind === 'file' && b.kind === 'file') return a.path === b.path;
-  return identityOf(a) === identityOf(b) && outcomeOf(a) === outcomeOf(b);
+/** An outcome that a fault held up until after the violation is no outcome. */
+function outcomeInTime(action: Action, endNs: number): string {
+  return outcomeOf(action, isHit(action) ? endNs : Infinity);
+}
+
+function isSameBehaviour(a: Action, b: Action, endNs: number): boolean {
+  return identityOf(a) === identityOf(b) && outcomeInTime(a, endNs) === outcomeInTime(b, endNs);
 }
 
 /** Finds the earliest difference in the behaviour of the programs on these lanes, up to `endNs`. */
@@ -49,7 +53,7 @@ export function firstDifference(
   const differences = [...lanes].map((lane): Difference => {
     const [a = [], b = []] = [ours.get(lane), theirs.get(lane)];
     let at = 0;
-    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action)) at++;
+    while (at < a.length && at < b.length && isSameBehaviour(a[at] as Action, b[at] as Action, endNs)) at++;
     return {
       lane,
       failing: a[at] !== undefined && (a[at] as Action).atNs <= endNs ? a[at] : undefined,
@@ -60,13 +64,22 @@ export function firstDifference(
 }
 
 /** Describes a difference in one sentence. */
-export function describeDifference({ failing, passing }: Difference, machine: string): StructuredMessage {
+export function describeDifference(
+  { failing, passing }: Difference,
+  machine: string,
+  endNs: number,
+): StructuredMessage {
   const phrase = (action: Action): string =>
     abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
   if (failing === undefined)
     return msg('explain/only-passing', 'only in the passing run does {machine} get to: {passing}', {
       machine,
       passing: phrase(passing as Action),
+    });
+  if (passing !== undefined && failing.kind === 'process' && passing.kind !== 'process')
+    return msg('explain/interrupted', '{machine} ends before it gets to: {passing}', {
+      machine,
+      passing: phrase(passing),
     });
   if (passing === undefined)
     return msg('explain/only-failing', 'only in the failing run does {machine} get to: {failing}', {
@@ -80,8 +93,8 @@ export function describeDifference({ failing, passing }: Difference, machine: st
       passing: phrase(passing),
     });
   const outcome = (action: Action) =>
-    outcomeOf(action) === ''
-      ? msg('explain/no-response', 'no response')
+    outcomeInTime(action, endNs) === ''
+      ? msg('explain/no-response', 'no response in time')
       : `"${abridge(outcomeOf(action), phraseMax)}"`;
   return msg('explain/other-outcome', 'for "{call}", {machine} gets {failing} instead of {passing}', {
     call: phrase(failing),
@@ -101,18 +114,15 @@ export function counterparts(
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
-  // A crash changes the label of a write, but not its place in the sequence.
-  const keyOf = (action: Action): string =>
-    action.kind === 'file' ? `${action.lane} ${action.path}` : identityOf(action);
-  const [ours, theirs] = [groupBy(failing.all, keyOf), groupBy(passing.all, keyOf)];
+  const [ours, theirs] = [groupBy(failing.all, identityOf), groupBy(passing.all, identityOf)];
   const found = selected.flatMap(
-    (action) => theirs.get(keyOf(action))?.[ours.get(keyOf(action))?.indexOf(action) ?? -1] ?? [],
+    (action) => theirs.get(identityOf(action))?.[ours.get(identityOf(action))?.indexOf(action) ?? -1] ?? [],
   );
   return [...new Set([...found, ...(difference?.passing === undefined ? [] : [difference.passing])])];
 }
 
 function keyOfStep({ step, action }: PlacedStep): string {
-  if (action?.kind === 'file') return `file ${action.lane} ${action.path}`;
+  if (action?.kind === 'file') return identityOf(action);
   const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
   return `${step.kind} ${place} ${step.label.message}`;
 }
