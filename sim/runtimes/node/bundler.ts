@@ -71,13 +71,7 @@ function fingerprintOf(result: BundleResult): string {
   return contentHash(JSON.stringify([neighbours, hashes]));
 }
 
-const settingsFiles = [
-  'package.json',
-  'tsconfig.json',
-  'package-lock.json',
-  'pnpm-lock.yaml',
-  'yarn.lock',
-];
+const settingsFiles = ['package.json', 'tsconfig.json', 'package-lock.json', 'pnpm-lock.yaml', 'yarn.lock'];
 
 function runBundler(request: BundleRequest): BundleResult {
   // `--liftoff-only` turns off V8's optimizing WebAssembly compiler. Optimizing esbuild takes seconds of CPU

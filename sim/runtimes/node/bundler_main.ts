@@ -78,7 +78,9 @@ async function build(request: BundleRequest): Promise<BundleResult> {
     const code = outputFiles.map(({ text }) => text).join('');
     const adapt = { node: hoistImports, browser: String }[request.target];
     const inputs = Object.keys(metafile.inputs).map((name) => path.resolve(folder, name));
-    const isStale = inputs.some((file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs);
+    const isStale = inputs.some(
+      (file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs,
+    );
     return { code: adapt(code), inputs, isStale };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];

@@ -60,7 +60,9 @@ class Snapshot {
     const { writableKeys, values } = this;
     for (let at = 0; at < values.length; at++)
       if (!is((object as Properties)[writableKeys[at] as PropertyKey], values[at])) return false;
-    const hasSameKeys = isThorough ? ownKeys(object).length === this.descriptors.size : countKeys(object) === this.keyCount;
+    const hasSameKeys = isThorough
+      ? ownKeys(object).length === this.descriptors.size
+      : countKeys(object) === this.keyCount;
     return hasSameKeys && getPrototypeOf(object) === this.prototype;
   }
 
@@ -225,7 +227,11 @@ function watchAccessors(object: object): void {
   // A prototype's setters are for its instances.
   if (Object.hasOwn(object, 'constructor') || object === RegExp) return;
   for (const key of ownKeys(object)) {
-    const { get, set, configurable } = getOwnPropertyDescriptor(object, key) as { get?: Callback; set?: Callback; configurable: boolean };
+    const { get, set, configurable } = getOwnPropertyDescriptor(object, key) as {
+      get?: Callback;
+      set?: Callback;
+      configurable: boolean;
+    };
     if (get === undefined || set === undefined || !configurable) continue;
     if (object === globalThis && privateGlobals.has(String(key))) continue;
     const isolated = new WeakSet<NodeProcess>();

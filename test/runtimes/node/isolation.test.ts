@@ -12,7 +12,10 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
   'replaced global': ['globalThis.fetch = me', 'fetch === me'],
   'lazy global': ['globalThis.MessageChannel = me', 'MessageChannel === me'],
   'global with a setter': ['globalThis.Buffer = class extends Buffer { static me = me }', 'Buffer.me === me'],
-  'setter of a module': [`require('buffer').INSPECT_MAX_BYTES = me`, `require('buffer').INSPECT_MAX_BYTES === me`],
+  'setter of a module': [
+    `require('buffer').INSPECT_MAX_BYTES = me`,
+    `require('buffer').INSPECT_MAX_BYTES === me`,
+  ],
   'default agent': ['http.globalAgent = { me }', 'http.globalAgent.me === me'],
   'non-configurable property': [
     `Object.defineProperty(Array.prototype, 'last', { get: () => me })`,

@@ -121,7 +121,10 @@ export function createModuleClass(loader: Loader): ModuleClass {
       registerHooks: tolerate('module.registerHooks'),
       constants: Reflect.get(RealModule, 'constants'),
       findPackageJSON() {
-        throw unavailableError('module.findPackageJSON', msg('node/advice-require-resolve', 'use require.resolve'));
+        throw unavailableError(
+          'module.findPackageJSON',
+          msg('node/advice-require-resolve', 'use require.resolve'),
+        );
       },
       // Status 3 is DISABLED.
       enableCompileCache: () => ({ status: 3 }),
