@@ -138,13 +138,19 @@ export class Aim {
    */
   *untilRecovery(machines: readonly number[], timeoutMs: number): Script<PassedBoundary | null> {
     const { random } = this.nemesis;
-    const skip = random.between(1, random.pick([3, 8, 16]));
+    // A response or a log line often marks the end of one stage of the recovery.
+    const [counted, stepsMax] = random.pick([['any', 3], ['any', 12], ['receive', 4], ['log', 2]] as const);
+    const wanted = random.between(1, stepsMax);
     const steps = new Map<number, number>();
     return yield* this.until(({ machine, kind }) => {
-      if (!machines.includes(machine) || !(steps.has(machine) || recoveryKinds.has(kind))) return false;
-      const step = steps.get(machine) ?? 0;
+      const step = steps.get(machine);
+      if (step === undefined) {
+        if (machines.includes(machine) && recoveryKinds.has(kind)) steps.set(machine, 0);
+        return false;
+      }
+      if (counted !== 'any' && kind !== counted) return false;
       steps.set(machine, step + 1);
-      return step === skip;
+      return step + 1 === wanted;
     }, timeoutMs);
   }
 

@@ -269,25 +269,25 @@ const badLinks: readonly Partial<LinkParameters>[] = [
 const disruptions: readonly Disruption[] = [
   {
     family: 'crash',
-    aim: atDurability,
+    aim: atDurability, endsProcess: true,
     weight: 4,
     losesUnsynced: true,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash'),
   },
   {
     family: 'crash',
-    aim: atDurability,
+    aim: atDurability, endsProcess: true,
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
   {
     family: 'kill',
-    aim: atEffects,
+    aim: atEffects, endsProcess: true,
     weight: 3,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
   },
   {
     family: 'stop',
-    aim: atEffects,
+    aim: atEffects, endsProcess: true,
     // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
     appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop'),
@@ -353,7 +353,8 @@ const disruptions: readonly Disruption[] = [
     family: 'connection',
     appliesTo: usesTcp,
     aim: atMessages,
-    weight: 3,
+    weight: 4,
+    isInstant: true,
     start(nemesis, victim, _, peer) {
       disturbConnection(nemesis, 'resetConnections', victim, peer);
       return () => undefined;

@@ -23,6 +23,10 @@ export interface DisruptionRules {
   readonly aim?: Affinity;
   /** Set if it does harm mainly by outlasting timeouts, or by letting requests pile up. */
   readonly needsTime?: true;
+  /** Set if it is over at once, so that there is nothing to heal. */
+  readonly isInstant?: true;
+  /** Set if it ends processes. */
+  readonly endsProcess?: true;
   /** Set if it drops the victim's unsynced writes, and so can expose a missing fsync. */
   readonly losesUnsynced?: true;
   /** How often it is picked, relative to the other interruptions or conditions (default 1). */
@@ -75,8 +79,21 @@ const styles: readonly Style[] = [
   },
 ];
 
+/**
+ * One fault can hide another one's bug, so some seeds narrow their choice. A restart wipes out what has gone
+ * wrong in memory, and a power loss damages a file before a kill gets its chance.
+ */
+type Focus = 'mixed' | 'no restarts' | 'one interruption';
+
 const quietStartMs = 500;
 const recoveryMs = 2000;
+
+/** The arguments of `DisruptionRules.start`. */
+interface Target {
+  readonly victim: number;
+  readonly targets: readonly number[];
+  readonly peer?: number | undefined;
+}
 
 /** The episodes of one run. */
 export class Episodes<Rules extends DisruptionRules> {
@@ -87,6 +104,7 @@ export class Episodes<Rules extends DisruptionRules> {
   private readonly shuffled: readonly Rules[];
   private readonly enabledPercent: number;
   private readonly style: Style;
+  private readonly focus: Focus;
 
   /** `targetsFor` returns the machines that a fault can target at the time of the call. */
   constructor(nemesis: Nemesis, faults: readonly Rules[], targetsFor: (rules: Rules) => readonly number[]) {
@@ -103,6 +121,7 @@ export class Episodes<Rules extends DisruptionRules> {
       .map(({ rules }) => rules);
     this.enabledPercent = this.random.between(10, 100);
     this.style = this.random.pick(styles);
+    this.focus = this.random.pick(['mixed', 'mixed', 'no restarts', 'one interruption']);
   }
 
   /** Runs until the fault phase ends. */
@@ -111,13 +130,10 @@ export class Episodes<Rules extends DisruptionRules> {
     yield* aim.sleep(quietStartMs);
     for (;;) {
       yield* aim.sleep(random.between(50, this.style.gapMs));
-      const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
-      const enabled = possible.slice(0, Math.ceil((possible.length * this.enabledPercent) / 100));
-      const interruptions = enabled.filter((each) => each.aim !== undefined);
-      const conditions = enabled.filter((each) => each.aim === undefined);
+      const { interruptions, conditions } = this.enabled();
       const count = interruptions.length === 0 ? 2 : random.below(3);
       const picked = new Set(Array.from({ length: count }, () => this.pick(conditions)));
-      const heals = [...picked].flatMap((rules) => (rules === undefined ? [] : this.start(rules, null)));
+      const heals = [...picked].flatMap((rules) => (rules === undefined ? [] : this.start(rules, this.targetAt(rules, null))));
       // A condition needs time to have an effect, with and without an interruption.
       const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
       const endNs = nemesis.nowNs + lastsMs * nsPerMs;
@@ -125,47 +141,87 @@ export class Episodes<Rules extends DisruptionRules> {
         if (heals.length > 0) yield* aim.sleep(random.between(50, this.style.gapMs));
         yield* this.interrupt(interruptions);
       } while (nemesis.nowNs < endNs);
+      // Leave the boundary of the last interruption, so that it does not become the trigger of the repairs.
+      yield* aim.sleep(1);
       for (const heal of heals) heal();
     }
   }
 
+  /** Returns this seed's faults. They change as machines begin to use their disks and TCP. */
+  private enabled(): { interruptions: Rules[]; conditions: Rules[] } {
+    const { focus, enabledPercent } = this;
+    const subsetOf = (faults: Rules[]): Rules[] => faults.slice(0, Math.ceil((faults.length * enabledPercent) / 100));
+    const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
+    const conditions = subsetOf(possible.filter((each) => each.aim === undefined));
+    const all = possible.filter((each) => each.aim !== undefined);
+    if (focus === 'one interruption') return { interruptions: all.slice(0, 1), conditions };
+    const survivable = all.filter((each) => each.endsProcess !== true);
+    return { interruptions: subsetOf(focus === 'no restarts' && survivable.length > 0 ? survivable : all), conditions };
+  }
+
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
   private *interrupt(interruptions: readonly Rules[]): Script {
-    const { aim, random, style, nemesis } = this;
+    const { aim, random, style } = this;
     const powerLoss = interruptions.find((each) => each.losesUnsynced);
-    if (powerLoss !== undefined && random.chance(1, 3)) {
-      const targets = this.targetsFor(powerLoss);
-      const output = yield* aim.untilPrematureOutput(targets);
-      if (output !== null) {
-        const restart = powerLoss.start(nemesis, output.machine, targets);
-        // Restart soon, before later writes hide the loss.
-        yield* aim.sleep(random.between(1, random.pick([10, 10, 300])));
-        restart();
-        return;
-      }
-    }
+    if (powerLoss !== undefined && random.chance(1, 3) && (yield* this.exposeMissingSync(powerLoss))) return;
     let rules = this.pick(interruptions);
     if (rules === undefined) return;
-    let boundary = yield* this.untilSite(rules);
-    for (;;) {
-      const heals = [this.start(rules, boundary)];
-      const limitMs = random.pick(rules.needsTime === true ? style.stallMs : style.downMs);
-      const downMs = random.between(Math.ceil(limitMs / 5), limitMs);
-      const endNs = nemesis.nowNs + downMs * nsPerMs;
-      if (random.chance(1, 3)) {
-        // Overlap two faults. The second one lands at once, or as a client fails over.
-        const second = this.pickNext(interruptions, rules);
-        const isAtOnce = random.chance(1, 2);
-        const failover = isAtOnce ? null : yield* aim.untilRecovery(this.targetsFor(second), downMs);
-        if (isAtOnce || failover !== null) heals.push(this.start(second, failover));
-      }
-      yield* aim.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
-      for (const heal of heals) heal();
+    let target = this.targetAt(rules, yield* this.untilSite(rules));
+    if (target !== null && rules.needsTime !== true && random.chance(1, 5)) return yield* this.flap(rules, target);
+    while (target !== null) {
+      const downMs = yield* this.outage(rules, target, interruptions);
       if (!random.chance(style.repeatPercent, 100)) return;
       rules = this.pickNext(interruptions, rules);
-      boundary = yield* aim.untilRecovery(this.targetsFor(rules), Math.min(recoveryMs, 200 + 2 * downMs));
-      if (boundary === null) return;
+      const boundary = yield* aim.untilRecovery(this.targetsFor(rules), Math.min(recoveryMs, 300 + 2 * downMs));
+      target = boundary && this.targetAt(rules, boundary);
     }
+  }
+
+  /** Starts a fault, waits and heals it. Returns how long it lasted, in ms. */
+  private *outage(rules: Rules, target: Target, interruptions: readonly Rules[]): Script<number> {
+    const { aim, random, style, nemesis } = this;
+    const heals = [this.start(rules, target)];
+    if (rules.isInstant === true) return 0;
+    const limitMs = random.pick(rules.needsTime === true ? style.stallMs : style.downMs);
+    const downMs = random.between(Math.ceil(limitMs / 5), limitMs);
+    const endNs = nemesis.nowNs + downMs * nsPerMs;
+    if (random.chance(1, 3)) {
+      // Overlap two faults. The second one lands at once, or as a client fails over.
+      const second = this.pickNext(interruptions, rules);
+      const isAtOnce = random.chance(1, 2);
+      const failover = isAtOnce ? null : yield* aim.untilRecovery(this.targetsFor(second), downMs);
+      if (isAtOnce || failover !== null) heals.push(this.start(second, this.targetAt(second, failover)));
+    }
+    yield* aim.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
+    for (const heal of heals) heal();
+    return downMs;
+  }
+
+  /** Hits one machine again and again, each time at another step of its recovery, so that its backlog grows. */
+  private *flap(rules: Rules, first: Target): Script {
+    const { aim, random } = this;
+    let target = first;
+    for (let left = random.between(2, 6); ; left--) {
+      const heal = this.start(rules, target);
+      if (rules.isInstant !== true) yield* aim.sleep(random.between(1, 100));
+      heal();
+      const boundary = left === 0 ? null : yield* aim.untilRecovery([target.victim], recoveryMs);
+      if (boundary === null) return;
+      target = { ...target, peer: this.peerAt(boundary) };
+    }
+  }
+
+  /** Cuts the power right after an output that follows an unsynced write. Returns false if there is none. */
+  private *exposeMissingSync(powerLoss: Rules): Script<boolean> {
+    const { aim, random } = this;
+    const targets = this.targetsFor(powerLoss);
+    const output = yield* aim.untilPrematureOutput(targets);
+    if (output === null) return false;
+    const restart = this.start(powerLoss, { victim: output.machine, targets });
+    // Restart soon, before later writes hide the loss.
+    yield* aim.sleep(random.between(1, random.pick([10, 10, 300])));
+    restart();
+    return true;
   }
 
   private *untilSite(rules: Rules): Script<Boundary | null> {
@@ -184,20 +240,29 @@ export class Episodes<Rules extends DisruptionRules> {
     return this.random.chance(1, 2) ? previous : (this.pick(faults) ?? previous);
   }
 
-  /** At a boundary, the fault usually hits the machine that passes it, and otherwise the peer or any target. */
-  private start(rules: Rules, boundary: Boundary | null): () => unknown {
+  /**
+   * Picks a fault's victim, or returns null if it has no target now. At a boundary, that is usually the machine
+   * that passes it, and otherwise the peer or any target.
+   */
+  private targetAt(rules: Rules, boundary: Boundary | null): Target | null {
     const { nemesis, random } = this;
     const targets = this.targetsFor(rules);
-    if (targets.length === 0) return () => undefined;
-    if (boundary === null) return rules.start(nemesis, drawVictim(nemesis, targets), targets);
-    const { machine, target } = boundary;
-    const peer = [...nemesis.machines(), ...nemesis.clientEndpoints].find(
-      (each) => nemesis.lane(each).name === target,
-    );
-    if (random.chance(3, 4)) return rules.start(nemesis, machine, targets, peer);
-    const other =
-      peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
-    return rules.start(nemesis, other, targets, other === machine ? peer : machine);
+    if (targets.length === 0) return null;
+    if (boundary === null) return { victim: drawVictim(nemesis, targets), targets };
+    const { machine } = boundary;
+    const peer = this.peerAt(boundary);
+    if (random.chance(3, 4)) return { victim: machine, targets, peer };
+    const victim = peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
+    return { victim, targets, peer: victim === machine ? peer : machine };
+  }
+
+  private peerAt({ target }: Boundary): number | undefined {
+    const { nemesis } = this;
+    return [...nemesis.machines(), ...nemesis.clientEndpoints].find((each) => nemesis.lane(each).name === target);
+  }
+
+  private start(rules: Rules, target: Target | null): () => unknown {
+    return target === null ? () => undefined : rules.start(this.nemesis, target.victim, target.targets, target.peer);
   }
 }
 
