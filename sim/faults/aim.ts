@@ -139,7 +139,12 @@ export class Aim {
   *untilRecovery(machines: readonly number[], timeoutMs: number): Script<PassedBoundary | null> {
     const { random } = this.nemesis;
     // A response or a log line often marks the end of one stage of the recovery.
-    const [counted, stepsMax] = random.pick([['any', 3], ['any', 12], ['receive', 4], ['log', 2]] as const);
+    const [counted, stepsMax] = random.pick([
+      ['any', 3],
+      ['any', 12],
+      ['receive', 4],
+      ['log', 2],
+    ] as const);
     const wanted = random.between(1, stepsMax);
     const steps = new Map<number, number>();
     return yield* this.until(({ machine, kind }) => {

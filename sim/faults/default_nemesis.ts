@@ -269,25 +269,29 @@ const badLinks: readonly Partial<LinkParameters>[] = [
 const disruptions: readonly Disruption[] = [
   {
     family: 'crash',
-    aim: atDurability, endsProcess: true,
+    aim: atDurability,
+    endsProcess: true,
     weight: 4,
     losesUnsynced: true,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash'),
   },
   {
     family: 'crash',
-    aim: atDurability, endsProcess: true,
+    aim: atDurability,
+    endsProcess: true,
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
   {
     family: 'kill',
-    aim: atEffects, endsProcess: true,
+    aim: atEffects,
+    endsProcess: true,
     weight: 3,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
   },
   {
     family: 'stop',
-    aim: atEffects, endsProcess: true,
+    aim: atEffects,
+    endsProcess: true,
     // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
     appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop'),

@@ -133,7 +133,9 @@ export class Episodes<Rules extends DisruptionRules> {
       const { interruptions, conditions } = this.enabled();
       const count = interruptions.length === 0 ? 2 : random.below(3);
       const picked = new Set(Array.from({ length: count }, () => this.pick(conditions)));
-      const heals = [...picked].flatMap((rules) => (rules === undefined ? [] : this.start(rules, this.targetAt(rules, null))));
+      const heals = [...picked].flatMap((rules) =>
+        rules === undefined ? [] : this.start(rules, this.targetAt(rules, null)),
+      );
       // A condition needs time to have an effect, with and without an interruption.
       const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
       const endNs = nemesis.nowNs + lastsMs * nsPerMs;
@@ -150,13 +152,17 @@ export class Episodes<Rules extends DisruptionRules> {
   /** Returns this seed's faults. They change as machines begin to use their disks and TCP. */
   private enabled(): { interruptions: Rules[]; conditions: Rules[] } {
     const { focus, enabledPercent } = this;
-    const subsetOf = (faults: Rules[]): Rules[] => faults.slice(0, Math.ceil((faults.length * enabledPercent) / 100));
+    const subsetOf = (faults: Rules[]): Rules[] =>
+      faults.slice(0, Math.ceil((faults.length * enabledPercent) / 100));
     const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
     const conditions = subsetOf(possible.filter((each) => each.aim === undefined));
     const all = possible.filter((each) => each.aim !== undefined);
     if (focus === 'one interruption') return { interruptions: all.slice(0, 1), conditions };
     const survivable = all.filter((each) => each.endsProcess !== true);
-    return { interruptions: subsetOf(focus === 'no restarts' && survivable.length > 0 ? survivable : all), conditions };
+    return {
+      interruptions: subsetOf(focus === 'no restarts' && survivable.length > 0 ? survivable : all),
+      conditions,
+    };
   }
 
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
@@ -167,12 +173,16 @@ export class Episodes<Rules extends DisruptionRules> {
     let rules = this.pick(interruptions);
     if (rules === undefined) return;
     let target = this.targetAt(rules, yield* this.untilSite(rules));
-    if (target !== null && rules.needsTime !== true && random.chance(1, 5)) return yield* this.flap(rules, target);
+    if (target !== null && rules.needsTime !== true && random.chance(1, 5))
+      return yield* this.flap(rules, target);
     while (target !== null) {
       const downMs = yield* this.outage(rules, target, interruptions);
       if (!random.chance(style.repeatPercent, 100)) return;
       rules = this.pickNext(interruptions, rules);
-      const boundary = yield* aim.untilRecovery(this.targetsFor(rules), Math.min(recoveryMs, 300 + 2 * downMs));
+      const boundary = yield* aim.untilRecovery(
+        this.targetsFor(rules),
+        Math.min(recoveryMs, 300 + 2 * downMs),
+      );
       target = boundary && this.targetAt(rules, boundary);
     }
   }
@@ -252,17 +262,22 @@ export class Episodes<Rules extends DisruptionRules> {
     const { machine } = boundary;
     const peer = this.peerAt(boundary);
     if (random.chance(3, 4)) return { victim: machine, targets, peer };
-    const victim = peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
+    const victim =
+      peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
     return { victim, targets, peer: victim === machine ? peer : machine };
   }
 
   private peerAt({ target }: Boundary): number | undefined {
     const { nemesis } = this;
-    return [...nemesis.machines(), ...nemesis.clientEndpoints].find((each) => nemesis.lane(each).name === target);
+    return [...nemesis.machines(), ...nemesis.clientEndpoints].find(
+      (each) => nemesis.lane(each).name === target,
+    );
   }
 
   private start(rules: Rules, target: Target | null): () => unknown {
-    return target === null ? () => undefined : rules.start(this.nemesis, target.victim, target.targets, target.peer);
+    return target === null
+      ? () => undefined
+      : rules.start(this.nemesis, target.victim, target.targets, target.peer);
   }
 }
 
