@@ -1,6 +1,8 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
+import { UdpSocket } from '../../../run/udp.ts';
 import type { Lookup } from '../../../world/dns.ts';
-import type { ListenOptions, TcpAddress, TcpListener } from '../../../world/tcp.ts';
+import type { BindOptions, SocketAddress } from '../../../world/ports.ts';
+import type { TcpListener } from '../../../world/tcp.ts';
 import type { KeepAlive, TcpErrorCode, TcpSocket } from '../../../world/tcp_socket.ts';
 import { TcpStream } from '../../../world/tcp_stream.ts';
 import type { CallbackId } from '../protocol.ts';
@@ -8,22 +10,37 @@ import type { RemoteProcess } from '../remote_process.ts';
 
 /** An event of a `TcpHandler`, as it is sent to the process in the worker thread. */
 export type SocketEvent =
-  | readonly ['connected', peerProtocols: readonly string[] | null]
+  | readonly ['connected' | 'drain' | 'broken']
   | readonly ['data', Uint8Array | null]
-  | readonly ['drain' | 'broken']
   | readonly ['error', TcpErrorCode, syscall: 'connect' | 'read' | 'write'];
 
+/** An event of a `UdpHandler`: a datagram, or null for a refusal. */
+export type UdpEvent = readonly [datagram: { readonly bytes: Uint8Array; readonly from: SocketAddress } | null];
+
 /** The description of a socket that is sent to the worker thread, which refers to the socket by `id`. */
-export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerProtocols'> {
+export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote'> {
   readonly id: number;
 }
 
-/** Creates the calls for TCP and DNS. */
+/** Creates the calls for DNS, TCP and UDP. */
 export function networkCalls(process: RemoteProcess) {
-  const { tcp, world, machine } = process.host;
+  const { world, machine } = process.host;
+  return {
+    lookUp: (name: string): Lookup => world.resolver.lookUp(machine.number, name),
+    /** Returns the machines with this name or IP address, whatever faults DNS has. */
+    machinesAt: (address: string): readonly number[] => world.dns.resolve(address),
+    namesOf: (address: string): string[] => world.dns.resolve(address).map((each) => world.nameOf(each)),
+    ...tcpCalls(process),
+    ...udpCalls(process),
+  };
+}
+
+function tcpCalls(process: RemoteProcess) {
+  const { tcp } = process.host;
   const streams = new Map<number, TcpStream>();
   const subscribers = new Map<number, CallbackId<SocketEvent>>();
-  const listeners = new Map<TcpAddress['port'], TcpListener>();
+  /** By the id of their callback. */
+  const listeners = new Map<number, TcpListener>();
   let lastId = 0;
   const register = (socket: TcpSocket): SocketInfo => {
     const id = ++lastId;
@@ -32,33 +49,31 @@ export function networkCalls(process: RemoteProcess) {
       if (subscriber !== undefined) process.invoke(subscriber, ...event);
     };
     const stream = new TcpStream(socket, {
-      onConnected: () => emit('connected', socket.peerProtocols),
+      onConnected: () => emit('connected'),
       onData: (bytes) => emit('data', bytes),
       onDrain: () => emit('drain'),
       onBroken: () => emit('broken'),
       onError: (code, syscall) => emit('error', code, syscall),
     });
+    stream.setReading(false);
     streams.set(id, stream);
-    return { id, local: socket.local, remote: socket.remote, peerProtocols: socket.peerProtocols };
+    return { id, local: socket.local, remote: socket.remote };
   };
   return {
-    lookUp: (name: string): Lookup => world.resolver.lookUp(machine.number, name),
-    /** Returns the machine that has this IP address, or 0. */
-    machineAt: (address: string): number => world.dns.resolve(address)[0] ?? 0,
-    namesOf: (address: string): string[] => world.dns.resolve(address).map((each) => world.nameOf(each)),
     /** Starts listening. Returns the port, or null if it is in use. */
-    listen(
-      port: TcpAddress['port'],
-      onAccept: CallbackId<[SocketInfo]>,
-      options: ListenOptions,
-    ): TcpAddress['port'] | null {
+    listen(port: SocketAddress['port'], onAccept: CallbackId<[SocketInfo]>, options: BindOptions): SocketAddress['port'] | null {
       const listener = tcp.listen(port, (socket) => process.invoke(onAccept, register(socket)), options);
-      if (listener !== null) listeners.set(listener.port, listener);
+      if (listener !== null) listeners.set(onAccept, listener);
       return listener?.port ?? null;
     },
-    stopListening: (port: TcpAddress['port']): void => listeners.get(port)?.close(),
-    connect: (remote: TcpAddress, protocols: readonly string[] | null): SocketInfo =>
-      register(tcp.connect(remote, protocols)),
+    stopListening(onAccept: number): void {
+      listeners.get(onAccept)?.close();
+      listeners.delete(onAccept);
+    },
+    /** Starts to connect. Returns null if the local port is in use. */
+    connect(remote: SocketAddress, local: Partial<Pick<SocketAddress, 'ip' | 'port'>>): SocketInfo | null {
+      return local.port !== undefined && tcp.isListening(local.port) ? null : register(tcp.connect(remote, local));
+    },
     subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
     write: (id: number, bytes: Uint8Array): void => streams.get(id)?.write(bytes),
     /** The room in the send buffer, or -1 if a write is pending. A `drain` or an `error` event then follows. */
@@ -66,14 +81,39 @@ export function networkCalls(process: RemoteProcess) {
       const stream = streams.get(id);
       return stream?.isDrained === true ? stream.socket.writableBytes : -1;
     },
+    queuedBytes: (id: number): number => streams.get(id)?.queuedBytes ?? 0,
     setReading: (id: number, isReading: boolean): void => streams.get(id)?.setReading(isReading),
-    setKeepAlive: (id: number, keepAlive: KeepAlive | null): void =>
-      streams.get(id)?.socket.setKeepAlive(keepAlive),
+    setKeepAlive: (id: number, keepAlive: KeepAlive | null): void => streams.get(id)?.socket.setKeepAlive(keepAlive),
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {
-      streams.get(id)?.close(how);
+      const stream = streams.get(id);
       streams.delete(id);
       subscribers.delete(id);
+      stream?.close(how);
+    },
+  };
+}
+
+/** A UDP socket is identified by the id of its callback. */
+function udpCalls(process: RemoteProcess) {
+  const sockets = new Map<number, UdpSocket>();
+  return {
+    /** Returns the port, or null if it is in use. */
+    bindUdp(id: CallbackId<UdpEvent>, port: number, options: BindOptions): number | null {
+      const socket = UdpSocket.bind(process.host, port, options, {
+        onDatagram: (bytes, from) => process.invoke(id, { bytes, from }),
+        onRefused: () => process.invoke(id, null),
+      });
+      if (socket !== null) sockets.set(id, socket);
+      return socket?.port ?? null;
+    },
+    configureUdp(id: number, settings: Partial<Pick<UdpSocket, 'peer' | 'loopsMulticast' | 'groups'>>): void {
+      Object.assign(sockets.get(id) ?? {}, settings);
+    },
+    sendUdp: (id: number, bytes: Uint8Array, to: SocketAddress): void => sockets.get(id)?.send(bytes, to),
+    closeUdp(id: number): void {
+      sockets.get(id)?.close();
+      sockets.delete(id);
     },
   };
 }

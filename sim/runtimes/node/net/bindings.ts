@@ -1,0 +1,57 @@
+/**
+ * Puts the simulated network beneath Node's own modules. `net`, `tls`, `dgram`, `dns`, `http` and `http2` run
+ * unmodified, on replacements for the native classes that they use:
+ *
+ *     net.Socket, net.Server    TcpHandle, PipeHandle    socket_handles.ts
+ *     tls.TLSSocket             TlsHandle                tls_handle.ts
+ *     dgram.Socket              UdpHandle                udp_handle.ts
+ *     dns                       ChannelHandle            dns.ts
+ *
+ * The native classes are gone from the whole thread, so no route leads to the real network.
+ */
+import thread from 'node:process';
+import timers from 'node:timers';
+import { assert } from '../../../../core/base/assert.ts';
+import { internalBinding, requireInternal } from '../internals.ts';
+import { currentOrNone } from '../process.ts';
+import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
+import { installHttpTimeouts } from './http_timeouts.ts';
+import { PipeHandle, TcpHandle } from './socket_handles.ts';
+import { ignoreOtherMethods, SecureContext, TlsHandle } from './tls_handle.ts';
+import { UdpHandle } from './udp_handle.ts';
+
+/** Replaces members of a native binding, and returns the originals. */
+function replaceIn<Members extends object>(name: string, members: Members): Record<keyof Members, { readonly prototype: object }> {
+  const binding = internalBinding(name) as Record<keyof Members, { readonly prototype: object }>;
+  const originals = { ...binding };
+  Object.assign(binding, members);
+  return originals;
+}
+
+/** Call this after the timers are simulated and before any of these modules loads: they keep what they find. */
+export function installNetwork(): void {
+  const loaded = Reflect.get(thread, 'moduleLoadList') as string[];
+  assert(!loaded.includes('NativeModule net'), 'node:net was loaded before its bindings were replaced');
+  replaceIn('tcp_wrap', { TCP: TcpHandle });
+  replaceIn('pipe_wrap', { Pipe: PipeHandle });
+  replaceIn('udp_wrap', { UDP: UdpHandle });
+  const { ChannelWrap } = replaceIn('cares_wrap', { getaddrinfo, getnameinfo, ChannelWrap: ChannelHandle });
+  for (const name of Object.getOwnPropertyNames(ChannelWrap.prototype))
+    if (name.startsWith('query') && !(name in ChannelHandle.prototype))
+      Reflect.set(ChannelHandle.prototype, name, Reflect.get(ChannelHandle.prototype, 'queryOther'));
+  const wrap = (...args: ConstructorParameters<typeof TlsHandle>): TlsHandle => new TlsHandle(...args);
+  ignoreOtherMethods(TlsHandle.prototype, replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype);
+  ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
+  // The idle timeouts of sockets and of HTTP/2 sessions and streams.
+  const { setTimeout } = timers;
+  Object.assign(requireInternal('internal/timers') as object, {
+    setUnrefTimeout: (callback: () => void, delayMs: number) => setTimeout(callback, delayMs).unref(),
+  });
+  // The `date` header, which Node would cache for the whole thread.
+  Object.assign(requireInternal('internal/http') as object, {
+    utcDate: () => new Date(currentOrNone()?.wallMs ?? 0).toUTCString(),
+  });
+  installHttpTimeouts();
+  // `net` would load these on first use, during whichever process happens to run.
+  for (const name of ['dns', 'cluster']) requireInternal(name);
+}

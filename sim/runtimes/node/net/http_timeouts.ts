@@ -1,0 +1,65 @@
+/**
+ * Makes an HTTP server's `headersTimeout` and `requestTimeout` use virtual time. Node keeps a server's
+ * connections in a native list, which notes the real time at which each request began, and which sorts idle
+ * connections by their address in memory. So the times and the order are kept here instead.
+ */
+import { internalBinding } from '../internals.ts';
+import { current, replace } from '../process.ts';
+
+/** One connection's native parser. */
+interface Parser {
+  /** The last request whose headers are complete. */
+  readonly incoming?: { readonly complete: boolean } | null;
+  [callback: number]: unknown;
+}
+
+const { HTTPParser, ConnectionsList } = internalBinding('http_parser') as {
+  readonly HTTPParser: { readonly prototype: object; readonly kOnMessageBegin: number };
+  readonly ConnectionsList: { readonly prototype: object };
+};
+
+/** For each connection of a server: its place among all connections, and when its current request began. */
+const connections = new WeakMap<Parser, { readonly order: number; beganMs: number }>();
+let connectionCount = 0;
+
+/** Returns the connections whose request has taken too long. Each is returned once. A timeout of 0 is none. */
+function expired(this: { active(): Parser[] }, headersMs: number, requestMs: number): Parser[] {
+  // As in Node, the shorter timeout is the one for the headers.
+  if (requestMs > 0 && headersMs > requestMs) [headersMs, requestMs] = [requestMs, headersMs];
+  return this.active().filter((parser) => {
+    const connection = connections.get(parser);
+    if (connection === undefined) return false;
+    const elapsedMs = current().uptimeMs - connection.beganMs;
+    const limits = parser.incoming?.complete === false ? [requestMs] : [headersMs, requestMs];
+    if (!limits.some((limitMs) => limitMs > 0 && elapsedMs > limitMs)) return false;
+    connection.beganMs = Infinity;
+    return true;
+  });
+}
+
+export function installHttpTimeouts(): void {
+  replace(
+    HTTPParser.prototype,
+    'initialize',
+    (initialize) =>
+      function (this: Parser, ...args: unknown[]) {
+        initialize.apply(this, args);
+        if (!args.some((each) => each instanceof (ConnectionsList as unknown as typeof Object))) return;
+        const process = current();
+        const connection = { order: ++connectionCount, beganMs: process.uptimeMs };
+        connections.set(this, connection);
+        this[HTTPParser.kOnMessageBegin] = () => void (connection.beganMs = process.uptimeMs);
+      },
+  );
+  const orderOf = (parser: Parser): number => connections.get(parser)?.order ?? 0;
+  for (const name of ['all', 'idle', 'active'])
+    replace(
+      ConnectionsList.prototype,
+      name,
+      (list) =>
+        function (this: object) {
+          return (list.call(this) as Parser[]).sort((a, b) => orderOf(a) - orderOf(b));
+        },
+    );
+  replace(ConnectionsList.prototype, 'expired', () => expired);
+}

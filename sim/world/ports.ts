@@ -1,0 +1,71 @@
+/**
+ * IP addresses and ports, for TCP and UDP. A machine has one IPv4 address, the loopback addresses 127.0.0.0/8
+ * and ::1, and no other IPv6 address. A socket is bound to one of them, to all IPv4 addresses (0.0.0.0), or to
+ * all addresses (::), as in ip(7) and ipv6(7).
+ */
+import { addressOf } from './dns.ts';
+
+/** The address of a socket. */
+export interface SocketAddress {
+  /** The machine's number, or 0 for an address that no machine has. */
+  readonly machine: number;
+  /** A number, or the path of a Unix socket. */
+  readonly port: number | string;
+  /** Which of the machine's addresses (default: the one that other machines can reach). */
+  readonly ip?: string;
+}
+
+/** How a socket is bound to its port. */
+export interface BindOptions {
+  /** The local address (default `::`, all addresses). Other machines cannot reach a loopback address. */
+  readonly ip?: string;
+  /** Whether other sockets that also set this may use the same port, like SO_REUSEPORT (default false). */
+  readonly isShared?: boolean;
+}
+
+export const isLoopback = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
+export const isWildcard = (ip: string): boolean => ip === '::' || ip === '0.0.0.0';
+export const ipOf = ({ machine, ip }: SocketAddress): string => ip ?? addressOf(machine);
+
+/** Whether a socket that is bound to `bound` receives what is sent to `ip`. */
+function covers(bound: string, ip: string): boolean {
+  return bound === '::' || bound === ip || (bound === '0.0.0.0' && !ip.includes(':'));
+}
+
+const firstEphemeralPort = 32_768;
+const ephemeralPorts = 28_000;
+
+const keyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
+
+/** The bound sockets of one protocol, on all machines. */
+export class PortTable<Owner> {
+  private readonly bound = new Map<string, (Required<BindOptions> & { readonly owner: Owner })[]>();
+  private ephemeralCount = 0;
+
+  /** Returns a free ephemeral port. */
+  allocate(machine: number): number {
+    const port = firstEphemeralPort + (this.ephemeralCount++ % ephemeralPorts);
+    return this.bound.has(keyOf({ machine, port })) ? this.allocate(machine) : port;
+  }
+
+  /** Returns false if the address is in use (EADDRINUSE). */
+  bind(address: SocketAddress, owner: Owner, { ip = '::', isShared = false }: BindOptions): boolean {
+    const others = this.bound.get(keyOf(address)) ?? [];
+    if (others.some((each) => (covers(each.ip, ip) || covers(ip, each.ip)) && !(isShared && each.isShared)))
+      return false;
+    this.bound.set(keyOf(address), [...others, { ip, isShared, owner }]);
+    return true;
+  }
+
+  unbind(address: SocketAddress, owner: Owner): void {
+    const left = this.bound.get(keyOf(address))?.filter((each) => each.owner !== owner) ?? [];
+    if (left.length > 0) this.bound.set(keyOf(address), left);
+    else this.bound.delete(keyOf(address));
+  }
+
+  /** Returns the sockets that can receive what is sent to this address, oldest first. */
+  find(address: SocketAddress): Owner[] {
+    const all = this.bound.get(keyOf(address)) ?? [];
+    return all.filter(({ ip }) => covers(ip, ipOf(address))).map(({ owner }) => owner);
+  }
+}
