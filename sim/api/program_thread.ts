@@ -1,12 +1,14 @@
 /**
- * The entry point of the worker thread that runs Node programs. It replaces timers and clocks before loading
+ * The entry point of the worker thread that runs Node programs. It replaces timers, clocks and sockets before loading
  * anything else, so that no module captures the real ones.
  */
+import { installNetwork } from '../runtimes/node/net/bindings.ts';
 import { installTurns } from '../runtimes/node/process.ts';
 import { installTime } from '../runtimes/node/time.ts';
 
 installTurns();
 installTime();
+installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();
 const { serveTurns } = await import('../runtimes/node/thread.ts');

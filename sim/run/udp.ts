@@ -3,7 +3,7 @@
  * never split. One that reaches a machine without a socket for it is dropped, and if its sender is connected,
  * the sender gets ECONNREFUSED. All machines share one network for broadcasts and multicasts.
  */
-import { type BindOptions, PortTable, type SocketAddress } from '../world/ports.ts';
+import { type BindOptions, isBroadcast, isMulticast, PortTable, type SocketAddress, sourceFor } from '../world/ports.ts';
 import { sendMessage } from './datagrams.ts';
 import { VirtualMachine } from './machine.ts';
 import type { ProcessHost } from './process.ts';
@@ -16,12 +16,7 @@ export interface UdpHandler {
   onRefused(): void;
 }
 
-/** The largest payload of an IPv4 datagram. */
-export const udpPayloadBytesMax = 65_507;
 const loopbackNs = 50_000;
-
-export const isBroadcast = (ip: string): boolean => ip === '255.255.255.255' || ip === '10.0.255.255';
-export const isMulticast = (ip: string): boolean => /^(?:22[4-9]\.|23\d\.|ff)/i.test(ip);
 
 const tables = new WeakMap<World, PortTable<UdpSocket>>();
 
@@ -80,7 +75,7 @@ export class UdpSocket {
         });
       }
     } else if (to.machine !== 0) {
-      const from = to.ip === undefined ? address : { ...address, ip: to.ip === '::1' ? to.ip : '127.0.0.1' };
+      const from = sourceFor(to, address.machine, address.port);
       this.carry(address.machine, to.machine, { type: 'udp', bytes }, (event) => {
         // Of the sockets that share a port, Linux picks the one that was bound last.
         const receiver = table.find(to).findLast((each) => each.accepts(from));

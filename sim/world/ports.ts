@@ -25,7 +25,15 @@ export interface BindOptions {
 
 export const isLoopback = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
 export const isWildcard = (ip: string): boolean => ip === '::' || ip === '0.0.0.0';
+export const isBroadcast = (ip: string): boolean => ip === '255.255.255.255' || ip === '10.0.255.255';
+export const isMulticast = (ip: string): boolean => /^(?:22[4-9]\.|23\d\.|ff)/i.test(ip);
 export const ipOf = ({ machine, ip }: SocketAddress): string => ip ?? addressOf(machine);
+
+/** Returns the local address from which a socket of `machine` reaches `remote`. */
+export function sourceFor({ ip }: SocketAddress, machine: number, port: SocketAddress['port']): SocketAddress {
+  if (ip === undefined || !isLoopback(ip)) return { machine, port };
+  return { machine, port, ip: ip === '::1' ? ip : '127.0.0.1' };
+}
 
 /** Whether a socket that is bound to `bound` receives what is sent to `ip`. */
 function covers(bound: string, ip: string): boolean {

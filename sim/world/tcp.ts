@@ -11,16 +11,9 @@
  */
 import type { BoundaryKind } from './boundaries.ts';
 import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
+import { type BindOptions, isLoopback, PortTable, type SocketAddress, sourceFor } from './ports.ts';
 import type { RandomStream } from './random.ts';
 import { TcpSocket } from './tcp_socket.ts';
-
-/** One end of a connection. */
-export interface TcpAddress {
-  /** The machine's number, or 0 for an address that no machine has. */
-  readonly machine: number;
-  /** A number, or the path of a Unix socket. */
-  readonly port: number | string;
-}
 
 /** A TCP segment on a link. A `probe` has no data: it is a keep-alive or a window probe. */
 export interface TcpSegment {
@@ -56,24 +49,18 @@ export interface TcpOwner {
   boundary(kind: BoundaryKind, peer: number): void;
 }
 
-/** Options of `listen`. */
-export interface ListenOptions {
-  /** Binds to 127.0.0.1, which other machines cannot reach (default false). */
-  readonly isLocal?: boolean;
-  /** The ALPN protocols that peers see, for runtimes that skip the TLS handshake (default null). */
-  readonly protocols?: readonly string[] | null;
-}
-
 /** A listening port. */
 export interface TcpListener {
   /** The port that it listens on. */
-  readonly port: TcpAddress['port'];
+  readonly port: SocketAddress['port'];
   /** Stops accepting connections. */
   close(): void;
 }
 
-/** A port that is in use. */
-export interface Binding extends ListenOptions {
+/** A listener, as the port table holds it. */
+export interface Binding {
+  /** When it was last given a connection, as a count of all connections. */
+  lastTurn: number;
   readonly sockets: TcpSockets;
   readonly accept: (socket: TcpSocket) => void;
 }
@@ -93,21 +80,17 @@ export interface TcpPath {
   isBlackholed: boolean;
 }
 
-const firstEphemeralPort = 32_768;
-const ephemeralPorts = 28_000;
-
-const keyOf = ({ machine, port }: TcpAddress): string => `${machine}:${port}`;
+const keyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
 
 /** The ports and connections of all machines in one simulation. */
 export class TcpNetwork {
   readonly host: TcpHost;
-  /** The active listeners, keyed by `machine:port`. */
-  readonly bindings = new Map<string, Binding>();
+  readonly ports = new PortTable<Binding>();
   /**
    * Every address that has ever had a listener. `isLocal` is true if all of its listeners were bound to
    * 127.0.0.1.
    */
-  readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
+  readonly everBound = new Map<string, SocketAddress & { readonly isLocal: boolean }>();
   /** The sockets that some kernel still holds, oldest first. */
   readonly live = new Set<TcpSocket>();
   /** The machines whose segmentation is not `normal`. */
@@ -115,25 +98,21 @@ export class TcpNetwork {
   readonly blackholes = new Set<TcpPath>();
   private readonly unpowered = new Set<number>();
   private readonly readStreams = new Map<number, RandomStream>();
-  private ephemeralCount = 0;
+  private turnCount = 0;
 
   constructor(host: TcpHost) {
     this.host = host;
   }
 
-  allocatePort(machine: number): number {
-    const port = firstEphemeralPort + (this.ephemeralCount++ % ephemeralPorts);
-    return this.bindings.has(keyOf({ machine, port })) ? this.allocatePort(machine) : port;
-  }
-
-  /** Returns the listener that a connection from the machine `from` would reach. */
-  listenerAt(address: TcpAddress, from: number): Binding | undefined {
-    const binding = this.bindings.get(keyOf(address));
-    return binding?.isLocal === true && from !== address.machine ? undefined : binding;
+  /** Returns the listener for a new connection. Listeners that share a port take turns. */
+  nextListenerAt(address: SocketAddress): Binding | undefined {
+    const binding = this.ports.find(address).toSorted((a, b) => a.lastTurn - b.lastTurn)[0];
+    if (binding !== undefined) binding.lastTurn = ++this.turnCount;
+    return binding;
   }
 
   /** Whether the address has had a listener that the machine `from` could connect to. */
-  wasReachable(address: TcpAddress, from: number): boolean {
+  wasReachable(address: SocketAddress, from: number): boolean {
     const bound = this.everBound.get(keyOf(address));
     return bound !== undefined && (!bound.isLocal || from === address.machine);
   }
@@ -265,35 +244,41 @@ export class TcpSockets {
    * if the port is in use (EADDRINUSE).
    */
   listen(
-    port: TcpAddress['port'],
+    port: SocketAddress['port'],
     accept: (socket: TcpSocket) => void,
-    options: ListenOptions = {},
+    options: BindOptions = {},
   ): TcpListener | null {
-    const { bindings, everBound } = this.tcp;
+    const { ports, everBound } = this.tcp;
     const machine = this.owner.machine.number;
-    const address = { machine, port: port === 0 ? this.tcp.allocatePort(machine) : port };
-    const key = keyOf(address);
-    if (bindings.has(key)) return null;
-    bindings.set(key, { ...options, sockets: this, accept });
-    everBound.set(key, {
-      ...address,
-      isLocal: options.isLocal === true && everBound.get(key)?.isLocal !== false,
-    });
+    const address = { machine, port: port === 0 ? ports.allocate(machine) : port };
+    const binding: Binding = { sockets: this, accept, lastTurn: 0 };
+    if (!ports.bind(address, binding, options)) return null;
+    const isLocal = isLoopback(options.ip ?? '::') && everBound.get(keyOf(address))?.isLocal !== false;
+    everBound.set(keyOf(address), { ...address, isLocal });
     const listener: TcpListener = {
       port: address.port,
       close: () => {
-        if (this.listeners.delete(listener)) bindings.delete(key);
+        if (this.listeners.delete(listener)) ports.unbind(address, binding);
       },
     };
     this.listeners.add(listener);
     return listener;
   }
 
-  /** Starts to connect, like connect(2) on a non-blocking socket. See `TcpSocket.isConnecting`. */
-  connect(remote: TcpAddress, protocols: readonly string[] | null = null): TcpSocket {
+  /** Whether a process of this machine listens on the port, so that a connection cannot use it. */
+  isListening(port: SocketAddress['port']): boolean {
     const machine = this.owner.machine.number;
-    const local = { machine, port: this.tcp.allocatePort(machine) };
-    const socket = new TcpSocket(this.tcp, this, local, remote, protocols);
+    return [{}, { ip: '127.0.0.1' }].some((ip) => this.tcp.ports.find({ machine, port, ...ip }).length > 0);
+  }
+
+  /**
+   * Starts to connect, like connect(2) on a non-blocking socket. See `TcpSocket.isConnecting`. By default the
+   * local end has an ephemeral port, and a loopback address if the remote end has one.
+   */
+  connect(remote: SocketAddress, from: Partial<Pick<SocketAddress, 'ip' | 'port'>> = {}): TcpSocket {
+    const machine = this.owner.machine.number;
+    const local = { ...sourceFor(remote, machine, from.port ?? this.tcp.ports.allocate(machine)), ...from };
+    const socket = new TcpSocket(this.tcp, this, local, remote);
     socket.startHandshake();
     return socket;
   }

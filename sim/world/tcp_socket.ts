@@ -12,8 +12,9 @@
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
+import type { SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { TcpAddress, TcpNetwork, TcpPath, TcpSegment, TcpSockets } from './tcp.ts';
+import type { TcpNetwork, TcpPath, TcpSegment, TcpSockets } from './tcp.ts';
 
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
@@ -47,9 +48,9 @@ const retryNsMax = 120 * nsPerSecond;
 /** One end of a connection. `TcpStream` adds a write queue and callbacks to it. */
 export class TcpSocket {
   /** The address of this end. */
-  readonly local: TcpAddress;
+  readonly local: SocketAddress;
   /** The address of the peer. */
-  readonly remote: TcpAddress;
+  readonly remote: SocketAddress;
   /** Whether the socket came from a listener. */
   isAccepted = false;
   /** @internal */
@@ -61,7 +62,6 @@ export class TcpSocket {
   retransmitNs = 0;
   private readonly tcp: TcpNetwork;
   private readonly sockets: TcpSockets;
-  private readonly protocols: readonly string[] | null;
   private peer: TcpSocket | null = null;
   private state: 'connecting' | 'established' | 'over' = 'connecting';
   /** Whether the process has closed the socket. The kernel still sends what was written. */
@@ -98,22 +98,15 @@ export class TcpSocket {
   constructor(
     tcp: TcpNetwork,
     sockets: TcpSockets,
-    local: TcpAddress,
-    remote: TcpAddress,
-    protocols: readonly string[] | null,
+    local: SocketAddress,
+    remote: SocketAddress,
   ) {
     this.tcp = tcp;
     this.sockets = sockets;
     this.local = local;
     this.remote = remote;
-    this.protocols = protocols;
     sockets.open.add(this);
     tcp.live.add(this);
-  }
-
-  /** The ALPN protocols that the peer offers, or null. */
-  get peerProtocols(): readonly string[] | null {
-    return this.peer?.protocols ?? null;
   }
 
   // --- System calls
@@ -266,7 +259,7 @@ export class TcpSocket {
       if (this.isConnecting) this.retransmitNs = Math.max(this.retransmitNs, dueNs);
     };
     const respond = (event: number): void => {
-      const type = tcp.listenerAt(remote, local.machine) === undefined ? 'reset' : 'accept';
+      const type = tcp.ports.find(remote).length === 0 ? 'reset' : 'accept';
       const response = { ...this.createSegment(type, event), from: remote.machine, to: local.machine };
       tcp.transmit(response, path, (arrival) => this.endHandshake(type, event, arrival), onLoss);
     };
@@ -285,15 +278,15 @@ export class TcpSocket {
     const { tcp, local, remote } = this;
     // If the server has lost power since it responded, the next retransmission starts over.
     if (!this.isConnecting || !tcp.isPowered(remote.machine)) return;
-    const binding = response === 'accept' ? tcp.listenerAt(remote, local.machine) : undefined;
+    const binding = response === 'accept' ? tcp.nextListenerAt(remote) : undefined;
     if (binding === undefined) return this.fail('ECONNREFUSED', event);
-    const peer = new TcpSocket(tcp, binding.sockets, remote, local, binding.protocols ?? null);
+    const peer = new TcpSocket(tcp, binding.sockets, remote, local);
     peer.path = this.path;
     peer.isAccepted = true;
     peer.establish(this, request);
     this.establish(peer, event);
     const accept = (): void => {
-      if (tcp.listenerAt(remote, local.machine) !== binding) return peer.release('reset');
+      if (!tcp.ports.find(remote).includes(binding)) return peer.release('reset');
       peer.boundary('accept');
       binding.accept(peer);
     };

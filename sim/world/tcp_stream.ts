@@ -43,6 +43,11 @@ export class TcpStream {
     socket.watch(() => this.onReady());
   }
 
+  /** The number of written bytes that the kernel has not taken yet. */
+  get queuedBytes(): number {
+    return this.queue.reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** Whether the kernel has taken all writes. Otherwise `onDrain` or `onError` follows. */
   get isDrained(): boolean {
     return this.queue.length === 0 && this.writeError === null;

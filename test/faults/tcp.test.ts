@@ -32,9 +32,7 @@ it('a reset reaches both ends of one connection', () => {
 });
 
 it('a blackhole delays one connection until the recovery phase', () => {
-  const { lines, logs } = withFault(twoConnections, (nemesis) =>
-    nemesis.blackholeConnections('client', 'server', 0),
-  );
+  const { lines, logs } = withFault(twoConnections, (nemesis) => nemesis.blackholeConnections('client', 'server', 0));
   expect(lines).toEqual(['got b', 'got a']);
   expect(logs.map(({ atMs }) => atMs > 3000)).toEqual([false, true]);
 });
@@ -62,6 +60,13 @@ it.for([
 ] as const)('DNS in the mode %s', ([mode, line]) => {
   const { lines } = withFault(lookups, (nemesis) => nemesis.dns('client', mode));
   expect(lines).toEqual(['10.0.0.2 false', line, '10.0.0.1 false']);
+});
+
+it('a connection to a stale address fails, and is not a wrong address', () => {
+  const client = `setTimeout(() => require('net').connect({ port: 7, host: 'server', autoSelectFamily: false })
+    .on('error', ({ code }) => console.log(code)), 1500)`;
+  const { lines, violations } = withFault(client, (nemesis) => nemesis.dns('client', 'stale'));
+  expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
 });
 
 it('the default nemesis injects each of them, a correct client survives, and the run replays', () => {

@@ -148,7 +148,8 @@ export type { RandomStream } from '../../world/random.ts';
 export { type CallRules, type Script, script, sleep, until, type ScriptWait } from '../../world/script.ts';
 export type { KeepAlive, TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
 export { type TcpHandler, TcpStream } from '../../world/tcp_stream.ts';
-export type { ListenOptions, Segmentation, TcpAddress, TcpListener, TcpSockets } from '../../world/tcp.ts';
+export type { BindOptions, SocketAddress } from '../../world/ports.ts';
+export type { Segmentation, TcpListener, TcpSockets } from '../../world/tcp.ts';
 
 /** The machines of a scenario that names none. */
 export type DefaultMachines = { readonly etcd: EtcdService };

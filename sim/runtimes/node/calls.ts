@@ -2,7 +2,7 @@
  * Adapts Node's HTTP and HTTP/2 modules, and with them gRPC, for simulated processes. Their code runs
  * unmodified, except for these changes:
  *
- * - Their uses of the real clock (the `date` header, pings and idle timeouts) use virtual time.
+ * - HTTP/2 pings are timed with the virtual clock. net/bindings.ts has the other uses of time.
  * - Each process gets its own connection pools.
  * - Each outgoing call is recorded in the trace.
  */
@@ -10,10 +10,8 @@ import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
-import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
 import { type Callback, current, replace } from './process.ts';
-import { stateOf } from './sockets.ts';
 
 /**
  * Describes a gRPC call for the timeline: its response if one is given, and otherwise its request. Returns
@@ -93,25 +91,6 @@ function installHttp(): void {
   observe('undici:request:error', ({ request, error }) =>
     fetches.get(request)?.(error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown', String(error?.message)),
   );
-  replace(
-    http.ServerResponse.prototype,
-    '_storeHeader',
-    (store) =>
-      function (
-        this: http.ServerResponse,
-        firstLine: string,
-        headers?: http.OutgoingHttpHeaders | string[] | string[][],
-      ) {
-        const names = Array.isArray(headers) ? headers.flat() : Object.keys(headers ?? {});
-        const needsDate = this.sendDate && !names.some((name) => /^date$/i.test(name));
-        this.sendDate = false;
-        store.call(
-          this,
-          needsDate ? `${firstLine}Date: ${new Date().toUTCString()}\r\n` : firstLine,
-          headers,
-        );
-      },
-  );
   for (const module of [http, https]) {
     const agent = () => new module.Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 });
     module.globalAgent = new Proxy(module.globalAgent, {
@@ -123,40 +102,18 @@ function installHttp(): void {
 
 // --- HTTP/2
 
-/** `setTimeout` for a session or a stream. A stream counts as idle when its whole connection is idle. */
-function setIdle(this: http2.Http2Session | http2.Http2Stream, ms: number, listener?: Callback): object {
-  const socket: (Socket & { readonly stream?: Socket }) | undefined = (
-    'session' in this ? this.session : this
-  )?.socket;
-  if (!this.destroyed && socket?.stream !== undefined) stateOf(socket.stream).setIdle(this, ms, listener);
-  return this;
-}
-
-function adopt(session: http2.Http2Session): void {
+function adopt(session: http2.Http2Session): http2.Http2Session {
   const process = current();
   process.idleIterations = 3;
   const leftover = (): void => session.destroy();
   process.cleanups.add(leftover);
   session.once('close', () => process.cleanups.delete(leftover));
-  session.setTimeout = setIdle;
   replace(session, 'ping', (ping) => (...args: unknown[]) => {
     const [then, sentMs] = [args.pop() as Callback, process.uptimeMs];
     const onPingAck: Callback = (error, _, payload) => then(error, process.uptimeMs - sentMs, payload);
     return ping.call(session, args[0] ?? Buffer.alloc(8), onPingAck);
   });
-}
-
-function respondWithDate(this: object, headers: object, options?: { readonly sendDate?: boolean }): void {
-  const dated = options?.sendDate === false ? headers : { date: new Date().toUTCString(), ...headers };
-  const { respond } = Object.getPrototypeOf(this);
-  respond.call(this, dated, options);
-}
-
-function adoptServed(session: http2.Http2Session): object {
-  adopt(session);
-  return session.prependListener('stream', (stream: object) =>
-    Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
-  );
+  return session;
 }
 
 function installHttp2(describe: GrpcDescriber): void {
@@ -166,22 +123,20 @@ function installHttp2(describe: GrpcDescriber): void {
       name,
       (create) =>
         (...args: unknown[]) =>
-          (create(...args) as http2.Http2Server).on('session', adoptServed),
+          (create(...args) as http2.Http2Server).on('session', adopt),
     );
   replace(
     http2,
     'performServerHandshake',
     (perform) =>
       (...args: unknown[]) =>
-        adoptServed(perform(...args) as http2.Http2Session),
+        adopt(perform(...args) as http2.Http2Session),
   );
   replace(http2, 'connect', (connect) => (...args: unknown[]) => {
     const session = connect(...args) as http2.ClientHttp2Session;
     adopt(session);
     replace(session, 'request', (request) => (...given: unknown[]) => {
-      const stream = Object.assign(request.apply(session, given) as http2.ClientHttp2Stream, {
-        setTimeout: setIdle,
-      });
+      const stream = request.apply(session, given) as http2.ClientHttp2Stream;
       if (String(stream.sentHeaders['content-type']).startsWith('application/grpc'))
         followGrpc(stream, describe);
       else {

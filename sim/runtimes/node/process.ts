@@ -114,6 +114,8 @@ export class NodeProcess {
   idleIterations = 1;
   /** Whether the process uses AsyncLocalStorage. If so, callbacks must be bound to their async context. */
   keepsContext = false;
+  /** Whether other processes may listen on the same ports, as the workers of a cluster do. */
+  sharesPorts = false;
   /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
   isOver = false;

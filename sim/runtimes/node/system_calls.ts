@@ -7,7 +7,7 @@ import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trac
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
-import type { TcpAddress } from '../../world/tcp.ts';
+import type { SocketAddress } from '../../world/ports.ts';
 import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
@@ -34,7 +34,7 @@ export interface Supervisor {
    */
   unreachable(
     host: string,
-    port: TcpAddress['port'] | null,
+    port: SocketAddress['port'] | null,
     machines: readonly number[],
     where: Located,
   ): void;

@@ -13,7 +13,6 @@ import { installFs } from './fs/module.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
-import { installSockets } from './sockets.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -122,7 +121,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
 }
 
 /**
- * Installs the simulated versions of Node's random, socket, HTTP and global APIs, and then serves calls from
+ * Installs the simulated versions of Node's random, HTTP and global APIs, and then serves calls from
  * the simulation's thread forever.
  */
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
@@ -140,7 +139,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installDeterministicApis();
   installProcessObject();
   installFs();
-  installSockets();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);
   return channel.serve();

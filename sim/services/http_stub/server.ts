@@ -5,16 +5,18 @@
 import { fromBytes } from '../../../core/base/bytes.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
+import { formatHello, parseHello } from '../../world/tls.ts';
 import { formatResponse, parseRequest, type WireRequest, type WireResponse } from './wire.ts';
 
 /** Handles a request, and calls `respond` once, now or later. Responding with null resets the connection. */
 export type Exchange = (request: WireRequest, respond: (response: WireResponse | null) => void) => void;
 
-/** Serves HTTP/1.1 on an accepted socket. */
+/** Serves HTTP/1.1 on an accepted socket. A client may start with a TLS handshake, except on port 80. */
 export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
   let received = '';
   let state: 'reading' | 'continued' | 'responding' | 'closed' = 'reading';
   let hasClientEnded = false;
+  let isAtStart = true;
 
   const close = (how?: 'reset'): void => {
     state = 'closed';
@@ -24,8 +26,25 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
   const writeStatus = (status: number, isLast: boolean): void =>
     stream.write(formatResponse({ method: 'GET', isLast }, { status, headers: {}, body: '' }));
 
+  /** Returns false while it is too early to tell whether the client speaks TLS, or if it has been rejected. */
+  const shakeHands = (): boolean => {
+    const parsed = parseHello(received);
+    if (parsed === 'incomplete' && !hasClientEnded) return false;
+    isAtStart = false;
+    if (typeof parsed === 'string') return true;
+    if (socket.local.port === 80) {
+      writeStatus(400, true);
+      close();
+      return false;
+    }
+    received = received.slice(parsed.length);
+    const protocols = parsed.hello.protocols?.filter((name) => name === 'http/1.1') ?? [];
+    stream.write(formatHello({ type: 'server', protocols }));
+    return true;
+  };
+
   const proceed = (): void => {
-    if (state === 'responding' || state === 'closed') return;
+    if (state === 'responding' || state === 'closed' || (isAtStart && !shakeHands())) return;
     const parsed = parseRequest(received);
     if (parsed.kind === 'malformed') {
       writeStatus(400, true);

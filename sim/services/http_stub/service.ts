@@ -166,10 +166,8 @@ export function httpStub<State = undefined>(
       const stub = new Stub(name, number, options);
       const start = (host: ProcessHost): object => {
         for (const port of ports)
-          host.tcp.listen(
-            port,
-            (socket) => serveConnection(socket, stub.exchangeWith(host, socket.remote.machine)),
-            { protocols: ['http/1.1'] },
+          host.tcp.listen(port, (socket) =>
+            serveConnection(socket, stub.exchangeWith(host, socket.remote.machine)),
           );
         return {};
       };

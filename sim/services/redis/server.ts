@@ -78,7 +78,7 @@ export function startRedis(process: NodeProcess): void {
   });
   const node = { process, program, connections, addresses };
   for (const port of [ports.clients, ports.sentinel])
-    net.createServer((socket) => connections.add(new Connection(node, socket))).listen(port);
+    net.createServer((socket) => connections.add(new Connection(node, socket))).listen(port, '0.0.0.0');
   const acceptPeer = (socket: net.Socket): void => {
     const from = addresses.indexOf(socket.remoteAddress ?? '') + 1;
     const lines = createInterface({ input: socket.on('error', () => undefined) }).on(
@@ -96,7 +96,7 @@ export function startRedis(process: NodeProcess): void {
       silenceMs / 2,
     );
   };
-  net.createServer(acceptPeer).listen(ports.peers);
+  net.createServer(acceptPeer).listen(ports.peers, '0.0.0.0');
 }
 
 function sender(addresses: readonly string[]): Machine['send'] {
