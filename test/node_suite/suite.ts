@@ -115,13 +115,16 @@ export function passesOnNode(folder: string, name: string): boolean {
   return status === 0 && !stdout.includes('SKIPPED');
 }
 
+/** Tests connect to closed ports and unknown hosts on purpose. */
+const absent = ['localhost', '127.0.0.1', '::1', 'google.com', 'dne.example.com', '*'.repeat(64)];
+
 /** Runs a test in the simulator. `onLog` receives each line that it printed. */
 export function simulate(folder: string, name: string, onLog?: (line: string) => void): TestResult {
   const seen = { code: undefined as number | undefined, lines: [] as string[] };
   try {
     const { violations } = run(
       {
-        machines: { m: node(pathOf(folder, name), { restart: 'never', env: { SCRATCH: '/tmp/t' } }) },
+        machines: { m: node(pathOf(folder, name), { restart: 'never', absent, env: { SCRATCH: '/tmp/t' } }) },
         durationMs: 20_000,
         recoveryMs: 0,
         nemesis: { faults: [] },

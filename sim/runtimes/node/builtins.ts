@@ -56,8 +56,6 @@ function overridesFor(name: string, real: object, process: NodeProcess): object 
         parentPort: null,
         workerData: null,
       };
-    case 'dgram':
-      return refused(msg('node/advice-tcp', 'use TCP'));
     case 'sqlite':
       return refused(msg('node/advice-real-disk', 'it would write to the real disk'), ['DatabaseSync']);
     case 'tty':

@@ -162,7 +162,7 @@ describe('faults', () => {
   it('held segments arrive when they are let through, in stream order', () => {
     const files = {
       ...echoFiles,
-      'server.js': `require('net').createServer((socket) => socket.on('data', (text) => console.log(String(text)))).listen(7)`,
+      'server.js': `require('tls').createServer((socket) => socket.on('data', (text) => console.log(String(text)))).listen(7)`,
     };
     const { logs } = simulated(
       files,

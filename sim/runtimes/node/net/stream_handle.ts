@@ -24,6 +24,8 @@ export interface Request {
 export interface NativeStream {
   /** Receives what is read, unless native code has taken over. It finds the length in `streamBaseState`. */
   onread?: (this: object, buffer?: ArrayBuffer) => unknown;
+  /** Whether Node has started to read. */
+  reading?: boolean;
   readBuffer(bytes: Uint8Array): void;
   emitEOF(): void;
   finishWrite(request: Request, status: number): void;

@@ -107,6 +107,8 @@ export class TlsHandle extends StreamHandle {
     this.transport = transport;
     this.context = context;
     this.isServer = isServer;
+    // Node does not start a handle whose transport already reads.
+    this.isReading = transport.reading === true;
     this.inProgress = isBusy ? () => undefined : null;
     transport.onread = (buffer) => {
       const { streamBaseState, kReadBytesOrError, kArrayBufferOffset } = streamBinding;
