@@ -326,6 +326,7 @@ const letThrough = fault('letThrough', {
 
 const release = fault('release', { from: endpointList, to: endpointList })({
   does: 'ends partitions, holds and blackholes on the given links, and delivers the held messages',
+  ends: ['partition', 'hold', 'tcpBlackhole'],
   apply({ network, tcp }, action) {
     tcp.endBlackholes(tcp.connectionsBetween(action.from, action.to).map(({ path }) => path));
     eachLink(action, (from, to) => releaseAll(network.heal(from, to)));
@@ -349,6 +350,7 @@ const heal = fault(
   {},
 )({
   does: 'ends partitions, holds and blackholes on all links, and delivers the held messages',
+  ends: ['partition', 'hold', 'tcpBlackhole'],
   apply(world) {
     world.tcp.endBlackholes();
     for (const [from, to] of world.network.disturbed()) releaseAll(world.network.heal(from, to));

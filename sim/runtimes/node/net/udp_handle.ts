@@ -102,8 +102,9 @@ export class UdpHandle implements ActiveHandle {
   }
 
   /** Returns the number of bytes plus one, which tells Node that the datagram was sent at once. */
-  send(_request: Request, buffers: Uint8Array[], _count: number, port: unknown, address?: unknown): number {
+  send(_request: Request, views: ArrayBufferView[], _count: number, port: unknown, address?: unknown): number {
     const to = typeof address === 'string' ? destinationOf(this.process, address, Number(port)) : this.peer;
+    const buffers = views.map(({ buffer, byteOffset, byteLength }) => new Uint8Array(buffer, byteOffset, byteLength));
     const bytes = new Uint8Array(Buffer.concat(buffers));
     if (to === null) return errno('EDESTADDRREQ');
     if (isIP(ipOf(to)) === 0) return errno('EINVAL');
