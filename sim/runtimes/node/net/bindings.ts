@@ -15,7 +15,7 @@ import { assert } from '../../../../core/base/assert.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { currentOrNone } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
-import { installHttpTimeouts } from './http_timeouts.ts';
+import { installHttpParsers } from './http_parsers.ts';
 import { PipeHandle, TcpHandle } from './socket_handles.ts';
 import { ignoreOtherMethods, SecureContext, TlsHandle } from './tls_handle.ts';
 import { UdpHandle } from './udp_handle.ts';
@@ -51,7 +51,7 @@ export function installNetwork(): void {
   Object.assign(requireInternal('internal/http') as object, {
     utcDate: () => new Date(currentOrNone()?.wallMs ?? 0).toUTCString(),
   });
-  installHttpTimeouts();
+  installHttpParsers();
   // `net` would load these on first use, during whichever process happens to run.
   for (const name of ['dns', 'cluster']) requireInternal(name);
 }

@@ -22,7 +22,6 @@ import type { SocketEvent, SocketInfo } from './system_calls.ts';
 interface Owner {
   /** The host name that it connects to. */
   readonly _host?: string | null;
-  parser?: { remove?(): void; close?(): void } | null;
   destroy?(error?: Error): void;
 }
 
@@ -137,7 +136,6 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
     this.socket = socket;
     this.callback = callback;
     process.system.send.subscribe(socket.id, callback);
-    process.cleanups.add(this.cleanUp);
     this.updateActivity();
   }
 
@@ -242,25 +240,8 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
       this.onConnect?.(errno('ECANCELED'));
       this.completeWrites(errno('ECANCELED'));
       onClosed?.();
-      process.cleanups.delete(this.cleanUp);
     });
   }
-
-  /**
-   * Destroys the socket of a process that has ended, and frees its HTTP parser. If a listener threw, Node has
-   * not freed the parser, which would keep the whole simulated process in memory.
-   */
-  private readonly cleanUp = (): void => {
-    const { owner } = this;
-    owner.destroy?.();
-    soon(() =>
-      soon(() => {
-        owner.parser?.remove?.();
-        owner.parser?.close?.();
-        owner.parser = null;
-      }),
-    );
-  };
 
   /** Reports a failed attempt, so that the run fails if nothing ever listens at this address. */
   protected reportUnreachable(host: string, port: SocketAddress['port'], machines: readonly number[]): void {

@@ -3,13 +3,14 @@
  * OpenSSL. sim/world/tls.ts has the handshake. ALPN and SNI work, and each side sees the other's certificate.
  * Nothing is verified or encrypted, because a program's certificates name its production hosts.
  */
-import { X509Certificate } from 'node:crypto';
 import { msg } from '../../../base/message.ts';
 import { formatHello, type Hello, parseHello } from '../../../world/tls.ts';
+import { internalBinding } from '../internals.ts';
 import { type Callback, notSimulatedStub, soon } from '../process.ts';
 import { errno } from './addresses.ts';
 import { type Completion, type NativeStream, ownerOf, StreamHandle, streamBinding } from './stream_handle.ts';
 
+const { parseX509 } = internalBinding('crypto') as { parseX509: (bytes: Buffer) => { toLegacy(): object } };
 const noEncryption = msg('node/advice-no-encryption', 'TLS connections have no keys');
 
 /** Stands in for OpenSSL's context. It parses nothing, so a placeholder does for a key or a certificate. */
@@ -53,12 +54,13 @@ function formatProtocols(names: readonly string[]): Buffer {
 /** Returns an error like OpenSSL's, with a code such as ERR_SSL_WRONG_VERSION_NUMBER. */
 function sslError(reason: string): Error {
   const code = `ERR_SSL_${reason.toUpperCase().replaceAll(' ', '_')}`;
-  return Object.assign(new Error(`SSL routines:${reason}`), { library: 'SSL routines', reason, code });
+  return Object.assign(new Error(`error:SSL routines::${reason}`), { library: 'SSL routines', reason, code });
 }
 
-function parseCertificate(text: string | undefined): X509Certificate | undefined {
+/** Returns Node's native object for a certificate, or undefined if it is missing or a placeholder. */
+function parseCertificate(text: string | undefined): { toLegacy(): object } | undefined {
   try {
-    return text === undefined ? undefined : new X509Certificate(text);
+    return text === undefined ? undefined : parseX509(Buffer.from(text));
   } catch {
     return undefined;
   }
@@ -299,19 +301,19 @@ export class TlsHandle extends StreamHandle {
   }
 
   getPeerCertificate(): object {
-    return { ...parseCertificate(this.peerCertificate)?.toLegacyObject() };
+    return { ...parseCertificate(this.peerCertificate)?.toLegacy() };
   }
 
   getCertificate(): object {
-    return { ...parseCertificate(this.context.certificate)?.toLegacyObject() };
+    return { ...parseCertificate(this.context.certificate)?.toLegacy() };
   }
 
   getPeerX509Certificate(): unknown {
-    return hiddenProperty(parseCertificate(this.peerCertificate), 'kHandle');
+    return parseCertificate(this.peerCertificate);
   }
 
   getX509Certificate(): unknown {
-    return hiddenProperty(parseCertificate(this.context.certificate), 'kHandle');
+    return parseCertificate(this.context.certificate);
   }
 
   getCipher(): object {

@@ -1,16 +1,23 @@
 /**
- * Makes an HTTP server's `headersTimeout` and `requestTimeout` use virtual time. Node keeps a server's
- * connections in a native list, which notes the real time at which each request began, and which sorts idle
- * connections by their address in memory. So the times and the order are kept here instead.
+ * Adapts the native state of Node's HTTP/1 parsers, which would otherwise carry real time and earlier runs into
+ * a process:
+ *
+ * - A server's list of connections notes the real time at which each request began, for `headersTimeout` and
+ *   `requestTimeout`, and sorts idle connections by their address in memory. Both are kept here instead.
+ * - The pool of idle parsers belongs to the thread. Here each process has its own.
  */
-import { internalBinding } from '../internals.ts';
-import { current, replace } from '../process.ts';
+import { internalBinding, requireInternal } from '../internals.ts';
+import { current, currentOrNone, type NodeProcess, replace } from '../process.ts';
 
 /** One connection's native parser. */
 interface Parser {
   /** The last request whose headers are complete. */
   readonly incoming?: { readonly complete: boolean } | null;
+  /** Null while the parser is in the pool. */
+  readonly socket?: object | null;
   [callback: number]: unknown;
+  remove(): void;
+  close(): void;
 }
 
 const { HTTPParser, ConnectionsList } = internalBinding('http_parser') as {
@@ -37,7 +44,31 @@ function expired(this: { active(): Parser[] }, headersMs: number, requestMs: num
   });
 }
 
-export function installHttpTimeouts(): void {
+/** The parsers of one process. */
+function parsersOf(process: NodeProcess) {
+  const all: Parser[] = [];
+  // A parser is never garbage-collected, and one that is in use would keep its whole process in memory.
+  process.cleanups.add(() => {
+    for (const parser of all) {
+      if (parser.socket) parser.remove();
+      parser.close();
+    }
+  });
+  return { all, idle: [] as Parser[] };
+}
+
+function installPools(): void {
+  const { parsers: pool } = requireInternal('_http_common') as { readonly parsers: object };
+  Object.defineProperty(pool, 'list', { get: () => currentOrNone()?.own(parsersOf).idle ?? [] });
+  replace(pool, 'ctor', (create) => () => {
+    const parser = create() as Parser;
+    current().own(parsersOf).all.push(parser);
+    return parser;
+  });
+}
+
+export function installHttpParsers(): void {
+  installPools();
   replace(
     HTTPParser.prototype,
     'initialize',
