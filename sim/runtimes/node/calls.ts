@@ -12,7 +12,8 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
-import { type Callback, current, replace } from './process.ts';
+import { requireInternal } from './internals.ts';
+import { type Callback, current, currentOrNone, replace } from './process.ts';
 import type { CallFacts, HeaderList } from '../../run/recorder.ts';
 
 /**
@@ -139,13 +140,19 @@ function installHttp(): void {
   observe('undici:request:error', ({ request, error }) =>
     fetches.get(request)?.(error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown', String(error?.message)),
   );
-  for (const module of [http, https]) {
-    const agent = () => new module.Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 });
-    module.globalAgent = new Proxy(module.globalAgent, {
-      get: (_, name) => Reflect.get(current().own(agent), name),
-      set: (_, name, value) => Reflect.set(current().own(agent), name, value),
-    });
-  }
+  // `http.globalAgent` forwards to `_http_agent`.
+  installGlobalAgent(requireInternal('_http_agent') as object, http.Agent);
+  installGlobalAgent(https, https.Agent);
+}
+
+/** Gives each process a `globalAgent` of its own, which it may replace. */
+function installGlobalAgent(holder: object, Agent: typeof http.Agent): void {
+  const original: unknown = Reflect.get(holder, 'globalAgent');
+  const slotOf = () => ({ agent: new Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 }) });
+  Object.defineProperty(holder, 'globalAgent', {
+    get: () => currentOrNone()?.own(slotOf).agent ?? original,
+    set: (agent: http.Agent) => void (current().own(slotOf).agent = agent),
+  });
 }
 
 // --- HTTP/2

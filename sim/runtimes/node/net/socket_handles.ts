@@ -418,7 +418,7 @@ export class PipeHandle extends SocketHandle {
   connect(request: Request, path: string): number {
     const { process } = this;
     this.setPath(path);
-    const status = this.attempt(() => this.files.accessSync(this.path));
+    const status = this.attempt(() => this.files.accessSync(this.path, this.files.constants.W_OK));
     if (status === 0) return this.connectTo(request, { machine: process.spec.machine, port: this.path });
     this.reportUnreachable('localhost', this.path, [process.spec.machine]);
     process.later(() => request.oncomplete?.(status, this, request, false, false));

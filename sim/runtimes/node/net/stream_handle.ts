@@ -24,8 +24,6 @@ export interface Request {
 export interface NativeStream {
   /** Receives what is read, unless native code has taken over. It finds the length in `streamBaseState`. */
   onread?: (this: object, buffer?: ArrayBuffer) => unknown;
-  /** Whether Node has started to read. */
-  reading?: boolean;
   readBuffer(bytes: Uint8Array): void;
   emitEOF(): void;
   finishWrite(request: Request, status: number): void;
@@ -54,6 +52,8 @@ export abstract class StreamHandle extends JSStream {
   protected readonly process: NodeProcess = current();
   protected isReading = false;
   protected isClosed = false;
+  /** Node appends this to the message of a write's error. */
+  protected errorDetail: string | undefined;
   /** What has been received and not yet passed on: bytes, or a negative error number, which may be EOF. */
   private readonly inbox: (Uint8Array | number)[] = [];
   private readBytesMax = Infinity;
@@ -185,6 +185,6 @@ export abstract class StreamHandle extends JSStream {
   }
 
   private completionOf(request: Request): Completion {
-    return this.process.bound((status: number) => request.oncomplete?.(status));
+    return this.process.bound((status: number) => Object.assign(request, { error: this.errorDetail }).oncomplete?.(status));
   }
 }

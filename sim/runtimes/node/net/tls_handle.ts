@@ -109,13 +109,13 @@ export class TlsHandle extends StreamHandle {
     this.transport = transport;
     this.context = context;
     this.isServer = isServer;
-    // Node does not start a handle whose transport already reads.
-    this.isReading = transport.reading === true;
+    // Node does not start this handle if the socket beneath it has started the transport.
+    this.isReading = true;
     this.inProgress = isBusy ? () => undefined : null;
     transport.onread = (buffer) => {
       const { streamBaseState, kReadBytesOrError, kArrayBufferOffset } = streamBinding;
       const length = streamBaseState[kReadBytesOrError] as number;
-      if (length < 0) this.deliver(length);
+      if (length < 0) this.receiveEnd(length);
       else if (buffer !== undefined) this.receive(Buffer.from(buffer, streamBaseState[kArrayBufferOffset], length));
     };
   }
@@ -152,12 +152,19 @@ export class TlsHandle extends StreamHandle {
     else this.certCbDone();
   }
 
+  /** `status` is EOF or another error number. */
+  private receiveEnd(status: number): void {
+    if (this.state === 'handshake') this.state = 'failed';
+    this.deliver(status);
+    soon(() => this.flush());
+  }
+
   /** Continues a server's handshake, after its SNICallback if it has one. */
   certCbDone(): void {
     const { protocols: offered = [], certificate } = this.peer as Hello;
     const negotiates = offered.length > 0 && (this.ALPNCallback !== undefined || this.protocols.length > 0);
     const protocol = negotiates ? this.selectProtocol(offered) : undefined;
-    if (this.isClosed) return;
+    if (this.isClosed || this.state === 'failed') return;
     if (negotiates && protocol === undefined) return this.fail('no application protocol', 'tlsv1 alert no application protocol');
     if (this.requiresCertificate && certificate === undefined)
       return this.fail('peer did not return a certificate', 'tlsv13 alert certificate required');
@@ -186,8 +193,10 @@ export class TlsHandle extends StreamHandle {
   private fail(reason: string, alert?: string): void {
     this.state = 'failed';
     if (alert !== undefined) this.sendHello({ type: 'alert', reason: alert });
-    for (const { bytes, onComplete } of this.outbox.splice(0)) onComplete(bytes === null ? 0 : errno('EPROTO'));
-    this.onerror(sslError(reason));
+    const error = sslError(reason);
+    this.errorDetail = error.message;
+    this.flush();
+    this.onerror(error);
   }
 
   // --- Reading and writing
@@ -202,9 +211,12 @@ export class TlsHandle extends StreamHandle {
   }
 
   protected send(bytes: Uint8Array, onComplete: Completion): number | null {
-    if (this.state === 'established' && this.inProgress === null && this.outbox.length === 0)
-      return this.transmit(bytes, onComplete);
-    this.outbox.push({ bytes, onComplete });
+    // As with OpenSSL, a write is never over at once.
+    let isSending = true;
+    const complete: Completion = (status) => void (isSending ? soon(() => onComplete(status)) : onComplete(status));
+    this.outbox.push({ bytes, onComplete: complete });
+    this.flush();
+    isSending = false;
     return null;
   }
 
@@ -238,10 +250,13 @@ export class TlsHandle extends StreamHandle {
       this.waitingHello = null;
       this.transmit(waitingHello, () => undefined);
     }
-    while (this.state === 'established' && this.inProgress === null && !this.isClosed) {
+    while (this.state !== 'handshake' && this.inProgress === null && !this.isClosed) {
       const next = this.outbox.shift();
       if (next === undefined) return;
-      const status = this.transmit(next.bytes, next.onComplete);
+      const isRefused = this.state === 'failed' && next.bytes !== null;
+      const status = isRefused
+        ? errno(this.errorDetail === undefined ? 'EPIPE' : 'EPROTO')
+        : this.transmit(next.bytes, next.onComplete);
       if (status !== null) next.onComplete(status);
     }
   }
