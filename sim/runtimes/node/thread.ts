@@ -6,6 +6,7 @@ import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
 import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
+import { loopOf } from './event_loop.ts';
 import { Channel } from './channel.ts';
 import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
@@ -82,10 +83,12 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
  * calls that the process has not sent yet.
  */
 function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
-  const isIdle = (): boolean => process.activeHandles.size === 0 && !process.isOver;
+  const loop = process.own(loopOf);
+  const isIdle = (): boolean => (loop.updateHandle(), process.activeHandles.size === 0 && !process.isOver);
   yield { process, work };
   if (isIdle()) yield { process, work: () => process.api.emit('beforeExit', process.api.exitCode ?? 0) };
   if (isIdle()) yield { process, work: () => process.exitWhenIdle() };
+  loop.endTurn();
   return process.takeBatch();
 }
 
@@ -101,14 +104,13 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
     }
     case 'terminate':
       return signal(process, 'SIGTERM');
-    case 'killAfterGrace':
-      process.system.send.outlivedGrace(
+    case 'graceExpired':
+      return process.system.send.outlivedGrace(
         [...process.activeHandles].map(({ what, createdAt: made }) => ({
           what,
           ...(made && locationOf(made)),
         })),
       );
-      return signal(process, 'SIGKILL');
   }
 }
 

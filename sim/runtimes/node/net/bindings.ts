@@ -10,8 +10,8 @@
  * The native classes are gone from the whole thread, so no route leads to the real network.
  */
 import thread from 'node:process';
-import timers from 'node:timers';
 import { assert } from '../../../../core/base/assert.ts';
+import { startTimer } from '../event_loop.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { currentOrNone } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
@@ -43,9 +43,8 @@ export function installNetwork(): void {
   ignoreOtherMethods(TlsHandle.prototype, replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype);
   ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
   // The idle timeouts of sockets and of HTTP/2 sessions and streams.
-  const { setTimeout } = timers;
   Object.assign(requireInternal('internal/timers') as object, {
-    setUnrefTimeout: (callback: () => void, delayMs: number) => setTimeout(callback, delayMs).unref(),
+    setUnrefTimeout: (callback: () => void, delayMs: number) => startTimer(callback, delayMs).unref(),
   });
   // The `date` header, which Node would cache for the whole thread.
   Object.assign(requireInternal('internal/http') as object, {

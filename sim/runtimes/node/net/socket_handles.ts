@@ -13,6 +13,7 @@ import { isFormerAddress } from '../../../world/dns.ts';
 import { type BindOptions, ipOf, isLoopback, isWildcard, type SocketAddress } from '../../../world/ports.ts';
 import { defaultKeepAlive, type KeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../../world/tcp_socket.ts';
 import { builtinOf } from '../builtins.ts';
+import { loopOf } from '../event_loop.ts';
 import { type ActiveHandle, captureStack, Exit, locationOf, markActivity, notSimulatedStub, soon } from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import { type Completion, ownerOf, type Request, StreamHandle } from './stream_handle.ts';
@@ -236,11 +237,14 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
     if (this.isListening) process.system.send.stopListening(this.callback);
     process.unregister(this.callback);
     this.updateActivity();
-    soon(() => {
+    const finish = (): void => {
       this.onConnect?.(errno('ECANCELED'));
       this.completeWrites(errno('ECANCELED'));
       onClosed?.();
-    });
+    };
+    // libuv's closing phase comes after all immediates of the loop's iteration.
+    if (process.isOver || onClosed === undefined) soon(finish);
+    else process.own(loopOf).timers.setImmediate(() => soon(finish));
   }
 
   /** Reports a failed attempt, so that the run fails if nothing ever listens at this address. */

@@ -94,6 +94,7 @@ export class TlsHandle extends StreamHandle {
   private servername: string | undefined;
   private protocols: readonly string[] = [];
   private protocol: string | undefined;
+  private hasStarted = false;
   private hasCertCallback = false;
   private requestsCertificate = false;
   private requiresCertificate = false;
@@ -126,8 +127,10 @@ export class TlsHandle extends StreamHandle {
 
   // --- The handshake
 
-  /** Starts a client's handshake. */
+  /** Starts a client's handshake. As with OpenSSL, the first write does that too. */
   start(): void {
+    if (this.isServer || this.hasStarted) return;
+    this.hasStarted = true;
     const options = hiddenProperty(ownerOf(this) as object, 'connect-options');
     Object.assign(options ?? {}, { checkServerIdentity: () => undefined });
     const { servername, protocols, context } = this;
@@ -211,6 +214,7 @@ export class TlsHandle extends StreamHandle {
   }
 
   protected send(bytes: Uint8Array, onComplete: Completion): number | null {
+    this.start();
     // As with OpenSSL, a write is never over at once.
     let isSending = true;
     const complete: Completion = (status) => void (isSending ? soon(() => onComplete(status)) : onComplete(status));
