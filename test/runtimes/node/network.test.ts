@@ -80,10 +80,10 @@ describe('TLS', () => {
   it('reaches a stub, except on its port 80', () => {
     const app = `for (const url of ['https://api/', 'https://api:80/']) console.log(await fetch(url).then(({ ok }) => ok, ({ cause }) => cause.code))`;
     const { lines } = simulated({ 'app.mjs': app }, (program) => ({
-      machines: { api: httpStub({ handle: () => ({ status: 200 }) }), app: program('app.mjs') },
+      machines: { api: httpStub(), app: program('app.mjs') },
       nemesis: split,
     }));
-    expect(lines).toEqual(['true', 'ERR_SSL_WRONG_VERSION_NUMBER']);
+    expect(lines).toEqual(['GET / 200', 'true', 'ERR_SSL_WRONG_VERSION_NUMBER']);
   });
 });
 
