@@ -256,7 +256,12 @@ export class ProcessHost {
   }
 
   /** @internal */
-  onTransfer(local: SocketAddress, remote: SocketAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+  onTransfer(
+    local: SocketAddress,
+    remote: SocketAddress,
+    direction: 'write' | 'read',
+    bytes: Uint8Array,
+  ): void {
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }

@@ -3,7 +3,14 @@
  * never split. One that reaches a machine without a socket for it is dropped, and if its sender is connected,
  * the sender gets ECONNREFUSED. All machines share one network for broadcasts and multicasts.
  */
-import { type BindOptions, isBroadcast, isMulticast, PortTable, type SocketAddress, sourceFor } from '../world/ports.ts';
+import {
+  type BindOptions,
+  isBroadcast,
+  isMulticast,
+  PortTable,
+  type SocketAddress,
+  sourceFor,
+} from '../world/ports.ts';
 import { sendMessage } from './datagrams.ts';
 import { VirtualMachine } from './machine.ts';
 import type { ProcessHost } from './process.ts';
@@ -38,7 +45,12 @@ export class UdpSocket {
   static bind(host: ProcessHost, port: number, options: BindOptions, handler: UdpHandler): UdpSocket | null {
     const table = tables.get(host.world) ?? new PortTable<UdpSocket>();
     tables.set(host.world, table);
-    const socket = new UdpSocket(host, table, port === 0 ? table.allocate(host.machine.number) : port, handler);
+    const socket = new UdpSocket(
+      host,
+      table,
+      port === 0 ? table.allocate(host.machine.number) : port,
+      handler,
+    );
     if (!table.bind(socket.address, socket, options)) return null;
     host.onEnd(() => socket.close());
     return socket;

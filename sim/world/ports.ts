@@ -30,7 +30,11 @@ export const isMulticast = (ip: string): boolean => /^(?:22[4-9]\.|23\d\.|ff)/i.
 export const ipOf = ({ machine, ip }: SocketAddress): string => ip ?? addressOf(machine);
 
 /** Returns the local address from which a socket of `machine` reaches `remote`. */
-export function sourceFor({ ip }: SocketAddress, machine: number, port: SocketAddress['port']): SocketAddress {
+export function sourceFor(
+  { ip }: SocketAddress,
+  machine: number,
+  port: SocketAddress['port'],
+): SocketAddress {
   if (ip === undefined || !isLoopback(ip)) return { machine, port };
   return { machine, port, ip: ip === '::1' ? ip : '127.0.0.1' };
 }

@@ -48,7 +48,12 @@ export interface TcpOwner {
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;
   /** Observes the bytes that the process writes and reads. */
-  onTransfer?(local: SocketAddress, remote: SocketAddress, direction: 'write' | 'read', bytes: Uint8Array): void;
+  onTransfer?(
+    local: SocketAddress,
+    remote: SocketAddress,
+    direction: 'write' | 'read',
+    bytes: Uint8Array,
+  ): void;
 }
 
 /** A listening port. */

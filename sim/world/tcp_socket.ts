@@ -95,12 +95,7 @@ export class TcpSocket {
   private lastHeardNs = 0;
 
   /** @internal */
-  constructor(
-    tcp: TcpNetwork,
-    sockets: TcpSockets,
-    local: SocketAddress,
-    remote: SocketAddress,
-  ) {
+  constructor(tcp: TcpNetwork, sockets: TcpSockets, local: SocketAddress, remote: SocketAddress) {
     this.tcp = tcp;
     this.sockets = sockets;
     this.local = local;

@@ -27,7 +27,9 @@ const headerBytes = recordStart.length + 2;
 
 export function formatHello(hello: Hello): Uint8Array {
   const body = fromText(JSON.stringify(hello));
-  return toBytes((recordStart + String.fromCharCode(body.length >> 8, body.length & 255) + body) as ByteString);
+  return toBytes(
+    (recordStart + String.fromCharCode(body.length >> 8, body.length & 255) + body) as ByteString,
+  );
 }
 
 /**
@@ -40,7 +42,10 @@ export function parseHello(received: string): { hello: Hello; length: number } |
   const length = headerBytes + (received.charCodeAt(3) << 8) + received.charCodeAt(4);
   if (received.length < length) return 'incomplete';
   try {
-    return { hello: { ...(JSON.parse(toText(received.slice(headerBytes, length) as ByteString)) as Hello) }, length };
+    return {
+      hello: { ...(JSON.parse(toText(received.slice(headerBytes, length) as ByteString)) as Hello) },
+      length,
+    };
   } catch {
     return 'notTls';
   }

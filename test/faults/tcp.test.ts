@@ -32,7 +32,9 @@ it('a reset reaches both ends of one connection', () => {
 });
 
 it('a blackhole delays one connection until the recovery phase', () => {
-  const { lines, logs } = withFault(twoConnections, (nemesis) => nemesis.blackholeConnections('client', 'server', 0));
+  const { lines, logs } = withFault(twoConnections, (nemesis) =>
+    nemesis.blackholeConnections('client', 'server', 0),
+  );
   expect(lines).toEqual(['got b', 'got a']);
   expect(logs.map(({ atMs }) => atMs > 3000)).toEqual([false, true]);
 });

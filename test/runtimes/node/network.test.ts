@@ -112,7 +112,10 @@ describe('UDP', () => {
     [{ duplicatePer10k: 10_000 }, 2],
   ] as const)('follows its link: %o', ([change, count]) => {
     const { lines } = simulated(
-      { 'a.js': `setTimeout(() => require('dgram').createSocket('udp4').send('x', 9, 'b'), 500)`, 'b.js': receiver },
+      {
+        'a.js': `setTimeout(() => require('dgram').createSocket('udp4').send('x', 9, 'b'), 500)`,
+        'b.js': receiver,
+      },
       { nemesis: after(100, (nemesis) => nemesis.links(change)) },
     );
     expect(lines).toHaveLength(count);

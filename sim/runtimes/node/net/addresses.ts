@@ -33,7 +33,14 @@ export function destinationOf(process: NodeProcess, given: string, port: number)
 }
 
 /** Returns an address as Node reports it. An IPv6 socket shows IPv4 addresses in their mapped form. */
-export function formatAddress(place: SocketAddress, isIPv6: boolean): { address: string; family: string; port: SocketAddress['port'] } {
+export function formatAddress(
+  place: SocketAddress,
+  isIPv6: boolean,
+): { address: string; family: string; port: SocketAddress['port'] } {
   const ip = ipOf(place);
-  return { address: isIPv6 && !ip.includes(':') ? `::ffff:${ip}` : ip, family: isIPv6 ? 'IPv6' : 'IPv4', port: place.port };
+  return {
+    address: isIPv6 && !ip.includes(':') ? `::ffff:${ip}` : ip,
+    family: isIPv6 ? 'IPv6' : 'IPv4',
+    port: place.port,
+  };
 }

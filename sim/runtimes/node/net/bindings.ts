@@ -21,7 +21,10 @@ import { ignoreOtherMethods, SecureContext, TlsHandle } from './tls_handle.ts';
 import { UdpHandle } from './udp_handle.ts';
 
 /** Replaces members of a native binding, and returns the originals. */
-function replaceIn<Members extends object>(name: string, members: Members): Record<keyof Members, { readonly prototype: object }> {
+function replaceIn<Members extends object>(
+  name: string,
+  members: Members,
+): Record<keyof Members, { readonly prototype: object }> {
   const binding = internalBinding(name) as Record<keyof Members, { readonly prototype: object }>;
   const originals = { ...binding };
   Object.assign(binding, members);
@@ -40,7 +43,10 @@ export function installNetwork(): void {
     if (name.startsWith('query') && !(name in ChannelHandle.prototype))
       Reflect.set(ChannelHandle.prototype, name, Reflect.get(ChannelHandle.prototype, 'queryOther'));
   const wrap = (...args: ConstructorParameters<typeof TlsHandle>): TlsHandle => new TlsHandle(...args);
-  ignoreOtherMethods(TlsHandle.prototype, replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype);
+  ignoreOtherMethods(
+    TlsHandle.prototype,
+    replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype,
+  );
   ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
   // The idle timeouts of sockets and of HTTP/2 sessions and streams.
   Object.assign(requireInternal('internal/timers') as object, {

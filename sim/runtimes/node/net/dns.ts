@@ -16,10 +16,15 @@ interface Query {
 const isLocalhost = (name: string): boolean => /^(?:.*\.)?localhost\.?$/i.test(name);
 
 /** Returns a name's addresses, and reports an unknown name, so that a run with a wrong address fails. */
-function lookUp(process: NodeProcess, name: string, family: number): Partial<Lookup> & Pick<Lookup, 'result'> {
+function lookUp(
+  process: NodeProcess,
+  name: string,
+  family: number,
+): Partial<Lookup> & Pick<Lookup, 'result'> {
   if (isLocalhost(name) || process.isOver) return { result: [family === 6 ? '::1' : '127.0.0.1'] };
   const lookup = process.system.call.lookUp(name);
-  if (lookup.result === 'EAI_NONAME') process.system.send.unreachable(name, null, [], locationOf(captureStack()));
+  if (lookup.result === 'EAI_NONAME')
+    process.system.send.unreachable(name, null, [], locationOf(captureStack()));
   return family === 6 && typeof lookup.result !== 'string' ? { ...lookup, result: 'EAI_NONAME' } : lookup;
 }
 
@@ -31,7 +36,10 @@ function namesOf(process: NodeProcess, address: string): string[] {
 export function getaddrinfo(query: Query, name: string, family: number): number {
   const process = current();
   const { delayNs, result } = lookUp(process, name, family);
-  process.later(() => (typeof result === 'string' ? query.oncomplete(errno(result)) : query.oncomplete(0, [...result])), delayNs);
+  process.later(
+    () => (typeof result === 'string' ? query.oncomplete(errno(result)) : query.oncomplete(0, [...result])),
+    delayNs,
+  );
   return 0;
 }
 
@@ -39,7 +47,9 @@ export function getaddrinfo(query: Query, name: string, family: number): number 
 export function getnameinfo(query: Query, address: string, port: number): number {
   const process = current();
   const [name] = namesOf(process, address);
-  process.later(() => (name === undefined ? query.oncomplete(errno('EAI_NONAME')) : query.oncomplete(0, name, String(port))));
+  process.later(() =>
+    name === undefined ? query.oncomplete(errno('EAI_NONAME')) : query.oncomplete(0, name, String(port)),
+  );
   return 0;
 }
 
@@ -64,7 +74,12 @@ export class ChannelHandle {
   }
 
   setServers(servers: readonly (readonly [family: number, ...Server])[]): number {
-    current().own(serversOf).set(this, servers.map(([, ...server]) => server));
+    current()
+      .own(serversOf)
+      .set(
+        this,
+        servers.map(([, ...server]) => server),
+      );
     return 0;
   }
 
@@ -82,8 +97,15 @@ export class ChannelHandle {
 
   queryA(query: Query, name: string): number {
     const { delayNs, result } = lookUp(this.begin(query), name, 4);
-    if (typeof result === 'string') return this.end(query, delayNs, result === 'EAI_AGAIN' ? 'ESERVFAIL' : 'ENOTFOUND');
-    return this.end(query, delayNs, null, [...result], result.map(() => ttlSeconds));
+    if (typeof result === 'string')
+      return this.end(query, delayNs, result === 'EAI_AGAIN' ? 'ESERVFAIL' : 'ENOTFOUND');
+    return this.end(
+      query,
+      delayNs,
+      null,
+      [...result],
+      result.map(() => ttlSeconds),
+    );
   }
 
   getHostByAddr(query: Query, address: string): number {
@@ -103,12 +125,17 @@ export class ChannelHandle {
   private begin(query: Query): NodeProcess {
     const process = current();
     const servers = process.own(serversOf).get(this) ?? [];
-    if (servers.some(([ip]) => ip !== defaultServers[0]?.[0] && namesOf(process, ip).length > 0)) refuseServer();
+    if (servers.some(([ip]) => ip !== defaultServers[0]?.[0] && namesOf(process, ip).length > 0))
+      refuseServer();
     process.own(queriesOf).set(query, this);
     return process;
   }
 
-  private end(query: Query, delayNs: number | undefined, ...outcome: Parameters<Query['oncomplete']>): number {
+  private end(
+    query: Query,
+    delayNs: number | undefined,
+    ...outcome: Parameters<Query['oncomplete']>
+  ): number {
     const process = current();
     process.later(() => process.own(queriesOf).delete(query) && query.oncomplete(...outcome), delayNs);
     return 0;

@@ -11,10 +11,23 @@ import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
 import { isFormerAddress } from '../../../world/dns.ts';
 import { type BindOptions, ipOf, isLoopback, isWildcard, type SocketAddress } from '../../../world/ports.ts';
-import { defaultKeepAlive, type KeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../../world/tcp_socket.ts';
+import {
+  defaultKeepAlive,
+  type KeepAlive,
+  tcpBufferBytes,
+  type TcpErrorCode,
+} from '../../../world/tcp_socket.ts';
 import { builtinOf } from '../builtins.ts';
 import { loopOf } from '../event_loop.ts';
-import { type ActiveHandle, captureStack, Exit, locationOf, markActivity, notSimulatedStub, soon } from '../process.ts';
+import {
+  type ActiveHandle,
+  captureStack,
+  Exit,
+  locationOf,
+  markActivity,
+  notSimulatedStub,
+  soon,
+} from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import { type Completion, ownerOf, type Request, StreamHandle } from './stream_handle.ts';
 import type { SocketEvent, SocketInfo } from './system_calls.ts';
@@ -62,7 +75,9 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
   /** Node reads this to tell a slow write from an idle socket. */
   get writeQueueSize(): number {
     const { socket, process } = this;
-    return socket === null || this.pendingWrites.length === 0 || process.isOver ? 0 : process.system.call.queuedBytes(socket.id);
+    return socket === null || this.pendingWrites.length === 0 || process.isOver
+      ? 0
+      : process.system.call.queuedBytes(socket.id);
   }
 
   protected get owner(): Owner {
@@ -103,7 +118,11 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
   // --- Opening
 
   /** Returns the port, or null if it is in use. */
-  protected listenOn(port: SocketAddress['port'], options: BindOptions, create: () => SocketHandle): SocketAddress['port'] | null {
+  protected listenOn(
+    port: SocketAddress['port'],
+    options: BindOptions,
+    create: () => SocketHandle,
+  ): SocketAddress['port'] | null {
     const { process } = this;
     const onAccept = process.register(
       process.bound((socket: SocketInfo) => {
@@ -120,13 +139,19 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
     return bound;
   }
 
-  protected connectTo(request: Request, remote: SocketAddress, local: Partial<Pick<SocketAddress, 'ip' | 'port'>> = {}): number {
+  protected connectTo(
+    request: Request,
+    remote: SocketAddress,
+    local: Partial<Pick<SocketAddress, 'ip' | 'port'>> = {},
+  ): number {
     const { process } = this;
     if (this.socket !== null) return errno(this.isConnected ? 'EISCONN' : 'EALREADY');
     if (process.isOver) return 0;
     const socket = process.system.call.connect(remote, local);
     if (socket === null) return errno('EADDRINUSE');
-    this.onConnect = process.bound((status: number) => request.oncomplete?.(status, this, request, status === 0, status === 0));
+    this.onConnect = process.bound((status: number) =>
+      request.oncomplete?.(status, this, request, status === 0, status === 0),
+    );
     this.attach(socket);
     return 0;
   }
@@ -172,7 +197,8 @@ abstract class SocketHandle extends StreamHandle implements ActiveHandle {
     else if (syscall === 'read') this.deliver(errno(code));
     else if (this.pendingWrites.length > 0) this.completeWrites(errno(code));
     // The write was reported as done before the world had seen it.
-    else this.owner.destroy?.(Object.assign(new Error(`write ${code}`), { errno: errno(code), code, syscall }));
+    else
+      this.owner.destroy?.(Object.assign(new Error(`write ${code}`), { errno: errno(code), code, syscall }));
   }
 
   // --- Reading and writing
@@ -289,7 +315,9 @@ export class TcpHandle extends SocketHandle {
       ip: ip === '::' && (flags & ipv6Only) !== 0 ? '::1' : ip,
       isShared: this.process.sharesPorts || (flags & reusePort) !== 0,
     };
-    const bound = this.listenOn(port, options, () => Object.assign(new TcpHandle(accepted), { isIPv6: this.isIPv6 }));
+    const bound = this.listenOn(port, options, () =>
+      Object.assign(new TcpHandle(accepted), { isIPv6: this.isIPv6 }),
+    );
     if (bound === null) return errno('EADDRINUSE');
     this.bound = { ip, port: Number(bound), flags };
     return 0;
@@ -300,7 +328,8 @@ export class TcpHandle extends SocketHandle {
     const remote = destinationOf(this.process, address, port);
     if (remote.machine === 0 && ipOf(remote).includes(':')) return errno('ENETUNREACH');
     // Linux does not route from a loopback address to another machine.
-    if (bound !== null && isLoopback(bound.ip) && remote.machine !== this.process.spec.machine) return errno('EINVAL');
+    if (bound !== null && isLoopback(bound.ip) && remote.machine !== this.process.spec.machine)
+      return errno('EINVAL');
     return this.connectTo(request, remote, {
       ...(bound !== null && !isWildcard(bound.ip) && { ip: bound.ip }),
       ...(bound !== null && bound.port !== 0 && { port: bound.port }),
@@ -318,7 +347,9 @@ export class TcpHandle extends SocketHandle {
     if (code === null && keepAlive !== null) process.system.send.setKeepAlive(id, keepAlive);
     if (code !== null && !isFormerAddress(ipOf(remote))) {
       const host = this.owner._host ?? ipOf(remote);
-      this.reportUnreachable(host, remote.port, [...new Set([remote.machine, ...process.system.call.machinesAt(host)])]);
+      this.reportUnreachable(host, remote.port, [
+        ...new Set([remote.machine, ...process.system.call.machinesAt(host)]),
+      ]);
     }
     super.onConnectEnded(code);
   }
@@ -339,10 +370,15 @@ export class TcpHandle extends SocketHandle {
 
   /** The defaults are libuv's. Without an idle time it leaves all parameters to Linux. */
   setKeepAlive(isEnabled: boolean, idleSeconds: number, intervalSeconds = 0, probes = 0): number {
-    const own = { idleSeconds, intervalSeconds: Math.max(intervalSeconds, 1), probes: probes > 0 ? probes : 10 };
+    const own = {
+      idleSeconds,
+      intervalSeconds: Math.max(intervalSeconds, 1),
+      probes: probes > 0 ? probes : 10,
+    };
     if (isEnabled) this.keepAlive = idleSeconds > 0 ? own : (this.keepAlive ?? defaultKeepAlive);
     else this.keepAlive = null;
-    if (this.socket !== null && this.isConnected) this.process.system.send.setKeepAlive(this.socket.id, this.keepAlive);
+    if (this.socket !== null && this.isConnected)
+      this.process.system.send.setKeepAlive(this.socket.id, this.keepAlive);
     return 0;
   }
 

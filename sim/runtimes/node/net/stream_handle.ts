@@ -185,6 +185,8 @@ export abstract class StreamHandle extends JSStream {
   }
 
   private completionOf(request: Request): Completion {
-    return this.process.bound((status: number) => Object.assign(request, { error: this.errorDetail }).oncomplete?.(status));
+    return this.process.bound((status: number) =>
+      Object.assign(request, { error: this.errorDetail }).oncomplete?.(status),
+    );
   }
 }

@@ -15,7 +15,9 @@ export type SocketEvent =
   | readonly ['error', TcpErrorCode, syscall: 'connect' | 'read' | 'write'];
 
 /** An event of a `UdpHandler`: a datagram, or null for a refusal. */
-export type UdpEvent = readonly [datagram: { readonly bytes: Uint8Array; readonly from: SocketAddress } | null];
+export type UdpEvent = readonly [
+  datagram: { readonly bytes: Uint8Array; readonly from: SocketAddress } | null,
+];
 
 /** The description of a socket that is sent to the worker thread, which refers to the socket by `id`. */
 export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote'> {
@@ -61,7 +63,11 @@ function tcpCalls(process: RemoteProcess) {
   };
   return {
     /** Starts listening. Returns the port, or null if it is in use. */
-    listen(port: SocketAddress['port'], onAccept: CallbackId<[SocketInfo]>, options: BindOptions): SocketAddress['port'] | null {
+    listen(
+      port: SocketAddress['port'],
+      onAccept: CallbackId<[SocketInfo]>,
+      options: BindOptions,
+    ): SocketAddress['port'] | null {
       const listener = tcp.listen(port, (socket) => process.invoke(onAccept, register(socket)), options);
       if (listener !== null) listeners.set(onAccept, listener);
       return listener?.port ?? null;
@@ -72,7 +78,9 @@ function tcpCalls(process: RemoteProcess) {
     },
     /** Starts to connect. Returns null if the local port is in use. */
     connect(remote: SocketAddress, local: Partial<Pick<SocketAddress, 'ip' | 'port'>>): SocketInfo | null {
-      return local.port !== undefined && tcp.isListening(local.port) ? null : register(tcp.connect(remote, local));
+      return local.port !== undefined && tcp.isListening(local.port)
+        ? null
+        : register(tcp.connect(remote, local));
     },
     subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
     write: (id: number, bytes: Uint8Array): void => streams.get(id)?.write(bytes),
@@ -83,7 +91,8 @@ function tcpCalls(process: RemoteProcess) {
     },
     queuedBytes: (id: number): number => streams.get(id)?.queuedBytes ?? 0,
     setReading: (id: number, isReading: boolean): void => streams.get(id)?.setReading(isReading),
-    setKeepAlive: (id: number, keepAlive: KeepAlive | null): void => streams.get(id)?.socket.setKeepAlive(keepAlive),
+    setKeepAlive: (id: number, keepAlive: KeepAlive | null): void =>
+      streams.get(id)?.socket.setKeepAlive(keepAlive),
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {
       const stream = streams.get(id);

@@ -44,7 +44,10 @@ export function ignoreOtherMethods(own: object, native: object): void {
 function parseProtocols(list: Uint8Array): string[] {
   const [length = 0] = list;
   if (list.length === 0) return [];
-  return [Buffer.from(list.subarray(1, 1 + length)).toString('latin1'), ...parseProtocols(list.subarray(1 + length))];
+  return [
+    Buffer.from(list.subarray(1, 1 + length)).toString('latin1'),
+    ...parseProtocols(list.subarray(1 + length)),
+  ];
 }
 
 function formatProtocols(names: readonly string[]): Buffer {
@@ -117,7 +120,8 @@ export class TlsHandle extends StreamHandle {
       const { streamBaseState, kReadBytesOrError, kArrayBufferOffset } = streamBinding;
       const length = streamBaseState[kReadBytesOrError] as number;
       if (length < 0) this.receiveEnd(length);
-      else if (buffer !== undefined) this.receive(Buffer.from(buffer, streamBaseState[kArrayBufferOffset], length));
+      else if (buffer !== undefined)
+        this.receive(Buffer.from(buffer, streamBaseState[kArrayBufferOffset], length));
     };
   }
 
@@ -144,9 +148,14 @@ export class TlsHandle extends StreamHandle {
     const parsed = this.peer === null ? parseHello(this.received) : 'incomplete';
     if (parsed === 'incomplete') return;
     if (parsed === 'notTls')
-      return this.fail(this.isServer && /^(?:GET|POST|HEAD|PUT) /.test(this.received) ? 'http request' : 'wrong version number');
+      return this.fail(
+        this.isServer && /^(?:GET|POST|HEAD|PUT) /.test(this.received)
+          ? 'http request'
+          : 'wrong version number',
+      );
     const { hello, length } = parsed;
-    if (hello.type !== (this.isServer ? 'client' : 'server')) return this.fail(hello.reason ?? 'unexpected message');
+    if (hello.type !== (this.isServer ? 'client' : 'server'))
+      return this.fail(hello.reason ?? 'unexpected message');
     this.peer = hello;
     this.received = this.received.slice(length);
     if (!this.isServer) return this.establish(hello.protocols?.[0]);
@@ -168,11 +177,16 @@ export class TlsHandle extends StreamHandle {
     const negotiates = offered.length > 0 && (this.ALPNCallback !== undefined || this.protocols.length > 0);
     const protocol = negotiates ? this.selectProtocol(offered) : undefined;
     if (this.isClosed || this.state === 'failed') return;
-    if (negotiates && protocol === undefined) return this.fail('no application protocol', 'tlsv1 alert no application protocol');
+    if (negotiates && protocol === undefined)
+      return this.fail('no application protocol', 'tlsv1 alert no application protocol');
     if (this.requiresCertificate && certificate === undefined)
       return this.fail('peer did not return a certificate', 'tlsv13 alert certificate required');
     this.context = this.sni_context ?? this.context;
-    this.sendHello({ type: 'server', protocols: protocol === undefined ? [] : [protocol], certificate: this.context.certificate });
+    this.sendHello({
+      type: 'server',
+      protocols: protocol === undefined ? [] : [protocol],
+      certificate: this.context.certificate,
+    });
     this.establish(protocol);
   }
 
@@ -217,7 +231,8 @@ export class TlsHandle extends StreamHandle {
     this.start();
     // As with OpenSSL, a write is never over at once.
     let isSending = true;
-    const complete: Completion = (status) => void (isSending ? soon(() => onComplete(status)) : onComplete(status));
+    const complete: Completion = (status) =>
+      void (isSending ? soon(() => onComplete(status)) : onComplete(status));
     this.outbox.push({ bytes, onComplete: complete });
     this.flush();
     isSending = false;
@@ -234,7 +249,8 @@ export class TlsHandle extends StreamHandle {
     const { WriteWrap, ShutdownWrap, streamBaseState, kLastWriteWasAsync } = streamBinding;
     const request = bytes === null ? new ShutdownWrap() : new WriteWrap();
     request.oncomplete = (status) => this.onTransmitted(status);
-    const status = bytes === null ? this.transport.shutdown(request) : this.transport.writeBuffer(request, bytes);
+    const status =
+      bytes === null ? this.transport.shutdown(request) : this.transport.writeBuffer(request, bytes);
     if (status !== 0 || (bytes !== null && streamBaseState[kLastWriteWasAsync] === 0)) return status;
     this.inProgress = onComplete;
     return null;
@@ -316,7 +332,9 @@ export class TlsHandle extends StreamHandle {
 
   verifyError(): Error | null {
     if (!this.isServer || this.hasPeerCertificate()) return null;
-    return Object.assign(new Error('unable to get issuer certificate'), { code: 'UNABLE_TO_GET_ISSUER_CERT' });
+    return Object.assign(new Error('unable to get issuer certificate'), {
+      code: 'UNABLE_TO_GET_ISSUER_CERT',
+    });
   }
 
   getPeerCertificate(): object {

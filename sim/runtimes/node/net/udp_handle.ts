@@ -27,7 +27,8 @@ const refuseDescriptor = notSimulatedStub(
   msg('node/advice-port', 'listen on a port or a path, or connect to one'),
 );
 
-const inRange = (value: number, min: number, max: number): number => (value >= min && value <= max ? 0 : errno('EINVAL'));
+const inRange = (value: number, min: number, max: number): number =>
+  value >= min && value <= max ? 0 : errno('EINVAL');
 
 /** A UDP socket. */
 export class UdpHandle implements ActiveHandle {
@@ -37,7 +38,9 @@ export class UdpHandle implements ActiveHandle {
   declare onmessage: (length: number, handle: UdpHandle, bytes?: Buffer, from?: object) => void;
   private readonly process = current();
   private readonly asyncId = newAsyncId();
-  private readonly id = this.process.register(this.process.bound((...event: UdpEvent) => this.onEvent(...event)));
+  private readonly id = this.process.register(
+    this.process.bound((...event: UdpEvent) => this.onEvent(...event)),
+  );
   private local: SocketAddress | null = null;
   private peer: SocketAddress | null = null;
   private isIPv6 = false;
@@ -102,9 +105,17 @@ export class UdpHandle implements ActiveHandle {
   }
 
   /** Returns the number of bytes plus one, which tells Node that the datagram was sent at once. */
-  send(_request: Request, views: ArrayBufferView[], _count: number, port: unknown, address?: unknown): number {
+  send(
+    _request: Request,
+    views: ArrayBufferView[],
+    _count: number,
+    port: unknown,
+    address?: unknown,
+  ): number {
     const to = typeof address === 'string' ? destinationOf(this.process, address, Number(port)) : this.peer;
-    const buffers = views.map(({ buffer, byteOffset, byteLength }) => new Uint8Array(buffer, byteOffset, byteLength));
+    const buffers = views.map(
+      ({ buffer, byteOffset, byteLength }) => new Uint8Array(buffer, byteOffset, byteLength),
+    );
     const bytes = new Uint8Array(Buffer.concat(buffers));
     if (to === null) return errno('EDESTADDRREQ');
     if (isIP(ipOf(to)) === 0) return errno('EINVAL');
@@ -122,7 +133,12 @@ export class UdpHandle implements ActiveHandle {
     if (!this.isReceiving) return;
     if (datagram === null) return this.onmessage(errno('ECONNREFUSED'), this);
     const { bytes, from } = datagram;
-    this.onmessage(bytes.length, this, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), formatAddress(from, this.isIPv6));
+    this.onmessage(
+      bytes.length,
+      this,
+      Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+      formatAddress(from, this.isIPv6),
+    );
   }
 
   close(): void {
@@ -166,7 +182,8 @@ export class UdpHandle implements ActiveHandle {
     const { local, peer } = this;
     if (local === null) return errno('EBADF');
     // Connecting picks the local address.
-    const ip = peer !== null && isWildcard(ipOf(local)) ? ipOf({ ...peer, machine: local.machine }) : ipOf(local);
+    const ip =
+      peer !== null && isWildcard(ipOf(local)) ? ipOf({ ...peer, machine: local.machine }) : ipOf(local);
     Object.assign(into, formatAddress({ ...local, ip }, this.isIPv6));
     return 0;
   }
@@ -220,7 +237,10 @@ export class UdpHandle implements ActiveHandle {
 
   addSourceSpecificMembership(source: string, group: string): number {
     if (isIP(source) === 0 || isIP(group) === 0) return errno('EINVAL');
-    return notSimulatedStub('source-specific multicast', msg('node/advice-membership', 'use addMembership'))();
+    return notSimulatedStub(
+      'source-specific multicast',
+      msg('node/advice-membership', 'use addMembership'),
+    )();
   }
 
   dropSourceSpecificMembership(source: string, group: string): number {
@@ -232,7 +252,12 @@ export class UdpHandle implements ActiveHandle {
     const status = bytes > 2 ** 31 - 1 ? errno('EINVAL') : this.unboundError;
     if (status !== null) {
       const [code, message] = uv.getErrorMap().get(status) ?? [];
-      Object.assign(context, { errno: status, code, message, syscall: `uv_${isReceive ? 'recv' : 'send'}_buffer_size` });
+      Object.assign(context, {
+        errno: status,
+        code,
+        message,
+        syscall: `uv_${isReceive ? 'recv' : 'send'}_buffer_size`,
+      });
       return undefined;
     }
     const name = isReceive ? 'receive' : 'send';
