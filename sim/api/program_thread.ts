@@ -1,13 +1,15 @@
 /**
- * The entry point of the worker thread that runs Node programs. It replaces timers, clocks and sockets before loading
- * anything else, so that no module captures the real ones.
+ * The entry point of the worker thread that runs Node programs. It replaces timers, clocks and sockets before
+ * loading anything else, so that no module captures the real ones.
  */
-import { installNetwork } from '../runtimes/node/net/bindings.ts';
 import { installTurns } from '../runtimes/node/process.ts';
-import { installTime } from '../runtimes/node/time.ts';
+import { installDates } from '../runtimes/node/determinism/dates.ts';
+import { installTimers } from '../runtimes/node/event_loop.ts';
+import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
 installTurns();
-installTime();
+installTimers();
+installDates(globalThis);
 installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();

@@ -84,7 +84,7 @@ export interface HttpStubOptions<State = undefined> {
   ): StubResponse | void;
   /** The faults that the default nemesis may inject, in its `service` family (default: none). */
   readonly faults?: readonly StubFault[];
-  /** The ports to listen on (default 80 and 443). Each accepts both `http:` and `https:`. */
+  /** The ports to listen on (default 80 and 443). All but 80 accept both `http:` and `https:`. */
   readonly ports?: readonly number[];
 }
 
