@@ -3,7 +3,7 @@
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
  */
 import { printable } from '../../core/base/bytes.ts';
-import type { StructuredMessage } from '../base/message.ts';
+import { renderField, type StructuredMessage } from '../base/message.ts';
 import type { Moment, Recorder } from '../run/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -58,8 +58,10 @@ export interface LocalAction extends ActionBase, Pick<LocalStep, 'kind' | 'text'
   readonly path?: string;
   /** The id of the client operation that it is. */
   readonly operation?: number;
-  /** Whether a fault has undone or damaged it, as a crash does to an unsynced write. */
+  /** Whether it failed, or a fault may have undone it, as a crash may an unsynced write. */
   readonly isHit?: boolean;
+  /** The event of that fault, if it is known. */
+  readonly hitBy?: number;
 }
 
 export type Action = MessageAction | LocalAction;
@@ -69,9 +71,23 @@ export function momentOf(trace: Trace, event: number): Moment {
   return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
 }
 
+/** Returns the action that consists of one trace event. */
+export function localAction(
+  { trace, recorder }: Capture,
+  kind: LocalAction['kind'],
+  event: number,
+  label: StructuredMessage,
+): LocalAction {
+  const [lane, source] = [trace.lanes[event] as number, recorder.sources.get(event)];
+  return { kind, ...momentOf(trace, event), lane, events: [event], source, label };
+}
+
 /** The text that describes an action, without its outcome. */
 export function textOf(action: Action): string {
-  return action.kind === 'message' ? action.request.label : (action.text ?? action.label.message);
+  if (action.kind === 'message') return action.request.label;
+  // The label of a change that a crash may have undone wraps the original one.
+  const { change } = action.label.fields;
+  return action.text ?? renderField('change', change ?? action.label);
 }
 
 /** Equal for actions in which the same machine does the same thing. */
@@ -80,10 +96,12 @@ export function identityOf(action: Action): string {
   return `${action.lane} ${textOf(action)} ${body}`;
 }
 
-/** The outcome of an action as its machine sees it. Empty for an action that has none. */
-export function outcomeOf(action: Action): string {
+/** The outcome of an action that its machine has seen by `endNs`. Empty if there is none. */
+export function outcomeOf(action: Action, endNs = Infinity): string {
   if (action.kind !== 'message') return '';
-  return action.failure?.text ?? (action.response?.arrival === undefined ? '' : action.response.label);
+  const { failure, response } = action;
+  if (failure !== undefined) return failure.atNs <= endNs ? failure.text : '';
+  return response?.arrival !== undefined && response.arrival.atNs <= endNs ? response.label : '';
 }
 
 /** Equal for actions that differ only in numbers and ids, such as the repetitions of a loop. */
@@ -96,6 +114,12 @@ export function isHit(action: Action): boolean {
   if (action.kind !== 'message') return action.isHit === true;
   const legs = action.response === undefined ? [action.request] : [action.request, action.response];
   return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || !leg.arrival);
+}
+
+/** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */
+export function isText(bytes: string): boolean {
+  // oxlint-disable-next-line no-control-regex
+  return !/[\0-\x08\x0e-\x1f]/.test(bytes);
 }
 
 /** The lanes that take part in an action. */
@@ -111,5 +135,5 @@ export function abridge(text: string, length: number): string {
   const line = printable(text.slice(0, 4 * length).replaceAll(/\s+/g, ' ')).trim();
   if (line.length <= length) return line;
   const words = line.slice(0, length).replace(/[^\s,{(?&]*$/, '');
-  return `${(words === '' ? line.slice(0, length - 1) : words).trimEnd()}\u2026`;
+  return `${words === '' ? line.slice(0, length - 1) : words}\u2026`;
 }
