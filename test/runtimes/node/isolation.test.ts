@@ -17,6 +17,7 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
     `require('buffer').INSPECT_MAX_BYTES === me`,
   ],
   'default agent': ['http.globalAgent = { me }', 'http.globalAgent.me === me'],
+  'lazy export': [`require('dns').promises.lookup = me`, `require('dns').promises.lookup === me`],
   'non-configurable property': [
     `Object.defineProperty(Array.prototype, 'last', { get: () => me })`,
     '[].last === me',
