@@ -303,7 +303,10 @@ export function globalsMentionedIn(text: string): string[] {
 /** Calls `reach` for the global variables of a module that is about to run. */
 export function reachGlobals(process: NodeProcess, names: readonly string[]): void {
   process.own(overlayOf).hasLoadedCode = true;
-  for (const name of names) reach(process, `global ${name}`, () => (name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)]));
+  for (const name of names)
+    reach(process, `global ${name}`, () =>
+      name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)],
+    );
 }
 
 /** Calls `reach` for what a program can get hold of without naming it. */
