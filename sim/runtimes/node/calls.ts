@@ -12,6 +12,7 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
+import { fileResponses } from './fs/http2_files.ts';
 import { type Callback, current, replace } from './process.ts';
 import { stateOf } from './sockets.ts';
 
@@ -155,7 +156,7 @@ function respondWithDate(this: object, headers: object, options?: { readonly sen
 function adoptServed(session: http2.Http2Session): object {
   adopt(session);
   return session.prependListener('stream', (stream: object) =>
-    Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
+    Object.assign(stream, fileResponses, { respond: respondWithDate, setTimeout: setIdle }),
   );
 }
 

@@ -14,7 +14,7 @@ import { redis } from '../../../sim/services/redis/service.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
-it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
+it.each(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
   const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
   const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
   expect(violations).toEqual([]);

@@ -12,8 +12,8 @@ import { types } from 'node:util';
 import { requireInternal } from '../internals.ts';
 import { type Callback, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { dispatch } from '../protocol.ts';
-import { codedError, fileError, type NativePath, textOf } from './errors.ts';
-import { direntTypes, encodeName, FileCalls, Requests } from './requests.ts';
+import { codedError, encodeName, fileError, type NativePath, textOf } from './errors.ts';
+import { direntTypes, FileCalls, Requests } from './requests.ts';
 import { type Steps, ThreadPool } from './thread_pool.ts';
 import { FSEvent, StatWatcher } from './watchers.ts';
 

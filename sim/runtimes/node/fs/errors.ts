@@ -1,13 +1,33 @@
-/** The errors of Node's native `fs` binding, with the same messages and fields. */
+/** The paths and errors of Node's native `fs` binding. The errors have the same messages and fields. */
+import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 
 /** A path as Node's `fs` passes it to the binding. */
 export type NativePath = string | Uint8Array;
 
-/** Decodes a path. Bytes that are not UTF-8 become U+FFFD. */
-export const textOf = (path: NativePath): string =>
-  typeof path === 'string' ? path : Buffer.from(path).toString();
+/** In a name that is not UTF-8, a byte from 0x80 is kept as this lone surrogate plus its value. */
+const escapeBase = 0xdc00;
+
+/** Decodes a path without loss. */
+export function textOf(path: NativePath): string {
+  if (typeof path === 'string') return path;
+  const decode = (name: string): string => {
+    const bytes = Buffer.from(name, 'latin1');
+    if (isUtf8(bytes)) return bytes.toString();
+    return String.fromCharCode(...Array.from(bytes, (byte) => (byte < 0x80 ? byte : escapeBase + byte)));
+  };
+  return Buffer.from(path).toString('latin1').split('/').map(decode).join('/');
+}
+
+/** Reverses `textOf`, and encodes the bytes as the `encoding` option asks. */
+export function encodeName(path: string, encoding: BufferEncoding | 'buffer' | null | undefined): string | Buffer {
+  // Latin-1 keeps the low byte of each escape.
+  const encode = (name: string): string =>
+    Buffer.from(name, /[\udc80-\udcff]/u.test(name) ? 'latin1' : 'utf8').toString('latin1');
+  const bytes = Buffer.from(path.split('/').map(encode).join('/'), 'latin1');
+  return encoding === 'buffer' ? bytes : bytes.toString(encoding || 'utf8');
+}
 
 const descriptions = getSystemErrorMap();
 

@@ -9,7 +9,7 @@ import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
 import { internalBinding } from '../internals.ts';
 import type { NodeProcess } from '../process.ts';
 import { createProxy } from '../protocol.ts';
-import { codeOf, fileError, type NativePath, orUndefined, textOf } from './errors.ts';
+import { codeOf, encodeName, fileError, type NativePath, orUndefined, textOf } from './errors.ts';
 import type { Steps } from './thread_pool.ts';
 
 /** The system calls that take and return only data. */
@@ -56,11 +56,6 @@ const standardStreams = new Map(
     ),
   ),
 );
-
-/** Encodes a name as the `encoding` option asks. */
-export function encodeName(name: string, encoding: Encoding): string | Buffer {
-  return encoding === 'buffer' ? Buffer.from(name) : encoding ? Buffer.from(name).toString(encoding) : name;
-}
 
 /** Returns the 18 fields of a `uv_stat_t`, in the binding's order. */
 export function statFields(status: FileStatus): bigint[] {

@@ -5,8 +5,8 @@
 import { constants } from 'node:os';
 import timers from 'node:timers';
 import { type ActiveHandle, current } from '../process.ts';
-import type { NativePath } from './errors.ts';
-import { encodeName, FileCalls, packFields, statFields } from './requests.ts';
+import { encodeName, type NativePath } from './errors.ts';
+import { FileCalls, packFields, statFields } from './requests.ts';
 
 /** The handle of `fs.watch`. */
 export class FSEvent {

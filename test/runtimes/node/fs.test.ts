@@ -1,0 +1,211 @@
+/** Tests `node:fs` in the simulator: against the real Node, under faults, and for routes to the real disk. */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import * as fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { Nemesis } from '../../../sim/faults/nemesis.ts';
+import type { Scenario } from '../../../sim/run/scenario.ts';
+import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
+import type { DiskFaultSettings } from '../../../sim/world/disk/faults.ts';
+import { project, simulated } from './project.ts';
+
+const one = <const Value>(...values: Value[]) => fc.constantFrom(...values);
+const plain = one('a', 'b', 'd', 'e', 'd/a', 'd/e', 'e/a', 'd/e/a');
+const path = fc.oneof(
+  { weight: 6, arbitrary: plain },
+  { weight: 1, arbitrary: one('a/', 'd/', 'd/.', 'd//a', 'd/./e', '', 'n'.repeat(256)) },
+);
+const slot = one({ slot: 0 }, { slot: 1 }, { slot: 2 });
+const offset = one(null, 0, 2, 9);
+const mode = one(0o755, 0o755, 0o700, 0o644, 0o500, 0o300, 0o200);
+const flag = one('r', 'r+', 'w', 'w+', 'wx', 'a', 'a+', 'ax');
+const call = (names: string, ...args: fc.Arbitrary<unknown>[]) =>
+  fc.tuple(one('sync', 'callback', 'promise'), one(...names.split(' ')), ...args);
+
+/** The calls that testdata/fs_calls.cjs understands. No path or link leads out of its directory. */
+const fsCall = fc.oneof(
+  call('open', one(0, 1, 2), path, flag),
+  call('close fsync fdatasync fstat', slot),
+  call('read', slot, one({ bytes: 4 }), one(0, 1), one(3), offset),
+  call('write', slot, one('é!', 'longer text'), offset),
+  call('ftruncate', slot, one(0, 3, 20)),
+  call('writeFile appendFile', path, one<unknown>('text', { bytes: 5 }), fc.record({ flag, mode })),
+  call('readFile readlink realpath', path, one('utf8', 'hex')),
+  call('mkdir', path, fc.record({ recursive: fc.boolean() })),
+  call('unlink rmdir truncate', path),
+  call('stat lstat', path, fc.record({ bigint: fc.boolean() })),
+  call('readdir', path, fc.record({ withFileTypes: fc.boolean() })),
+  call('rename link copyFile', path, path),
+  call('symlink', one('a', 'd', 'e/', 'd/a', 'none'), path),
+  call('access', path, one(0, 1, 2, 4)),
+  call('chmod', path, mode),
+  call('utimes lutimes', path, one(1), one(2, 3.5)),
+);
+
+it.runIf(process.platform === 'linux')('random calls give the results and errors of the real Node', () => {
+  const file = fileURLToPath(new URL('testdata/fs_calls.cjs', import.meta.url));
+  const files = { 'calls.cjs': readFileSync(file, 'utf8') };
+  const property = fc.property(fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' }), (calls) => {
+    const args = [JSON.stringify(calls)];
+    const { lines } = simulated(files, (program) => ({ machines: { a: program('calls.cjs', { args }) } }));
+    const real = execFileSync(process.execPath, [file, ...args], { encoding: 'utf8', env: {} });
+    const expected = real.trimEnd().split('\n');
+    for (const [i, line] of expected.entries()) expect(lines[i]).toBe(line);
+  });
+  fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 8), endOnFailure: true });
+});
+
+/** Runs `body` as an async function with `fs` and `sleep`, on one machine that is never restarted. */
+function run(body: string, fields: Scenario = {}, options: NodeOptions = {}) {
+  const source = `const fs = require('fs'), { setTimeout: sleep } = require('timers/promises');
+    (async () => { ${body} })();`;
+  const { lines, violations } = simulated({ 'a.js': source }, (program) => ({
+    machines: { a: program('a.js', { restart: 'never', ...options }) },
+    ...fields,
+  }));
+  expect(violations).toEqual([]);
+  return lines;
+}
+
+/** Logs the distinct results of 60 calls of an async function, sorted. */
+const outcomesOf = (body: string): string => `const seen = new Set();
+  for (let i = 0; i < 60; i++) seen.add(await (async () => { ${body} })());
+  console.log([...seen].sort().join());`;
+
+describe('asynchronous calls', () => {
+  const twoWrites = outcomesOf(`const file = await fs.promises.open('/data/a', 'w');
+    await Promise.all([file.write('a'), file.write('b')]);
+    await file.close();
+    return fs.readFileSync('/data/a', 'utf8');`);
+
+  it('take effect in any order', () => expect(run(twoWrites)).toEqual(['ab,ba']));
+
+  it('keep their order on a pool of one thread', () =>
+    expect(run(twoWrites, {}, { env: { UV_THREADPOOL_SIZE: '1' } })).toEqual(['ab']));
+
+  it('take effect before or after the call returns', () => {
+    const body = `const made = fs.promises.mkdir('/data/' + i), exists = fs.existsSync('/data/' + i);
+      return await made, exists;`;
+    expect(run(outcomesOf(body))).toEqual(['false,true']);
+  });
+
+  it('read their buffer when they take effect', () => {
+    const body = `const bytes = Buffer.from('a'), file = await fs.promises.open('/data/a', 'w');
+      const written = file.write(bytes);
+      bytes.fill('b');
+      await written, await file.close();
+      return fs.readFileSync('/data/a', 'utf8');`;
+    expect(run(outcomesOf(body))).toEqual(['a,b']);
+  });
+
+  it('show a large write half done', () => {
+    const body = `let isDone = false, isPartial = false;
+      fs.writeFile('/data/a', Buffer.alloc(3e6), () => (isDone = true));
+      for (; !isDone; await new Promise(setImmediate))
+        isPartial ||= fs.statSync('/data/a', { throwIfNoEntry: false })?.size % 3e6 > 0;
+      console.log(isPartial);`;
+    expect(run(body)).toEqual(['true']);
+  });
+
+  it.each(['w', 'a'])('do not interleave two large writes (flag %s)', (flag) => {
+    const body = `const file = await fs.promises.open('/data/a', '${flag}');
+      await Promise.all(['a', 'b'].map((letter) => file.write(letter.repeat(1e6))));
+      console.log(fs.readFileSync('/data/a', 'utf8').match(/a+|b+/g).length);`;
+    expect(run(body)).toEqual(['2']);
+  });
+
+  it('that were submitted before `process.exit` take effect, as in the real Node', () => {
+    const body = `const file = fs.openSync('a', 'w');
+      for (let i = 0; i < 9; i++) fs.write(file, 'x', () => {});
+      fs.writeFile('b', 'lost', () => {});
+      process.exit();`;
+    const left: (string | null)[] = [];
+    run(body, { check: ({ file }) => void left.splice(0, 2, file('a', '/app/a'), file('a', '/app/b')) });
+    const cwd = project({});
+    execFileSync(process.execPath, ['-e', body], { cwd });
+    expect(left).toEqual(['a', 'b'].map((name) => readFileSync(join(cwd, name), 'utf8')));
+    expect(left).toEqual(['x'.repeat(9), '']);
+  });
+});
+
+describe('faults', () => {
+  const withDisk = (settings: DiskFaultSettings): Scenario => ({
+    *nemesis(nemesis: Nemesis) {
+      nemesis.diskFaults('a', settings);
+      yield* nemesis.sleep(10_000);
+    },
+  });
+
+  it.each([
+    ['truncate', 0],
+    ['write', 256 * 1024],
+  ] as const)('a kill after a %s inside `writeFileSync` leaves %i bytes', (kind, size) => {
+    let left: string | null = null;
+    const fields: Scenario = {
+      *nemesis(nemesis) {
+        yield* nemesis.untilBoundary({ machine: 'a', kind });
+        nemesis.kill('a');
+      },
+      check: ({ file }) => void (left = file('a', '/data/a')),
+    };
+    const body = `if (fs.readFileSync('/data/a', 'utf8') !== 'old') return;
+      await sleep(1000);
+      fs.writeFileSync('/data/a', 'x'.repeat(1e6));`;
+    run(body, fields, { files: { '/data/a': 'old' } });
+    expect(left).toHaveLength(size);
+  });
+
+  it('a full disk shortens `writeSync`, and fails `writeFileSync` after a part', () => {
+    const body = `await sleep(1000);
+      console.log(fs.writeSync(fs.openSync('/data/a', 'w'), Buffer.alloc(10_000)));
+      try { fs.writeFileSync('/data/a', 'x'.repeat(10_000)); } catch (error) { console.log(error.code); }
+      console.log(fs.statSync('/data/a').size);`;
+    expect(run(body, withDisk({ fullAtBytes: 9000 }))).toEqual(['8192', 'ENOSPC', '8192']);
+  });
+
+  it('`openFilesMax` fails `open` until a descriptor is closed, which is then reused', () => {
+    const body = `await sleep(1000);
+      let last;
+      try { for (;;) last = fs.openSync('/data'); } catch (error) { console.log(last, error.code); }
+      fs.closeSync(5);
+      console.log(fs.openSync('/data'));`;
+    expect(run(body, withDisk({ openFilesMax: 10 }))).toEqual(['9 EMFILE', '5']);
+  });
+
+  it.each([
+    [{}, 'false'],
+    [{ readDelayNs: 100e6 }, 'true'],
+  ])('with %o, ten reads take over 100 ms: %s', (settings, isSlow) => {
+    const body = `await sleep(1000);
+      const startMs = Date.now();
+      for (let i = 0; i < 10; i++) await fs.promises.readFile(__filename);
+      console.log(Date.now() - startMs > 100);`;
+    expect(run(body, withDisk(settings))).toEqual([isSlow]);
+  });
+});
+
+it('no function or option of fs reaches the real disk', () => {
+  const real = project({ secret: 'real' });
+  const before = readdirSync(real);
+  const body = `const at = (name) => ${JSON.stringify(real)} + '/' + name;
+    const attempts = [
+      () => fs.promises.opendir(at('')),
+      () => fs.opendirSync(at('')),
+      () => fs.openAsBlob(at('secret')),
+      () => fs.promises.cp(at('secret'), at('copy')),
+      () => fs.cpSync(at('secret'), at('copy')),
+      () => fs.rmSync(at('secret')),
+      () => fs.promises.rm(at('secret')),
+      () => fs.watch(at(''), { recursive: true }).close(),
+      () => require('events').once(fs.createWriteStream(at('stream'), { fs: undefined }), 'open'),
+      () => require('events').once(new fs.ReadStream(at('secret'), { fs: null }), 'open'),
+      () => new fs.Utf8Stream({ dest: at('fast'), sync: true }),
+      () => fs.globSync(at('*'))[0].length,
+    ];
+    for (const attempt of attempts) await (async () => attempt())().then(() => console.log(String(attempt)), () => {});
+    console.log('done');`;
+  expect(run(body)).toEqual(['done']);
+  expect(readdirSync(real)).toEqual(before);
+});
