@@ -12,9 +12,9 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
-import { fileResponses } from './fs/http2_files.ts';
 import { type Callback, current, replace } from './process.ts';
 import { stateOf } from './sockets.ts';
+import type { CallFacts, HeaderList } from '../../run/recorder.ts';
 
 /**
  * Describes a gRPC call for the timeline: its response if one is given, and otherwise its request. Returns
@@ -22,7 +22,11 @@ import { stateOf } from './sockets.ts';
  */
 export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
 
-type EndCall = (status: (typeof statusNames)[number], description: string) => void;
+interface EndCall {
+  (status: (typeof statusNames)[number], description: string): void;
+  /** Reports facts about the call to the run's recorder. Absent if there is none. */
+  addFacts?: (facts: CallFacts) => void;
+}
 
 let callCount = 0;
 const descriptionLengthMax = 200;
@@ -32,14 +36,50 @@ const descriptionLengthMax = 200;
  * that ignores all but its first invocation.
  */
 function beginCall(description: string): EndCall {
-  const { send } = current().system;
+  const {
+    system: { send },
+    spec,
+  } = current();
   const key = ++callCount;
   let isPending = true;
   send.beginOperation(key, description.slice(0, descriptionLengthMax));
-  return (status, result) => {
-    if (isPending) send.endOperation(key, status, result.slice(0, descriptionLengthMax));
+  const end: EndCall = (status, result) => {
+    if (!isPending) return;
     isPending = false;
+    const text = result.slice(0, descriptionLengthMax);
+    send.endOperation(key, status, text);
+    end.addFacts?.({ outcome: { status, text } });
   };
+  if (spec.capture === undefined) return end;
+  send.beginCall(key);
+  end.addFacts = (facts) => send.addCallFacts(key, facts);
+  end.addFacts({ description: description.slice(0, descriptionLengthMax) });
+  return end;
+}
+
+/** Tells the recorder which connection carries an HTTP/1 call. */
+function linkToSocket({ addFacts }: EndCall, socket: Socket | null): void {
+  if (addFacts === undefined) return;
+  const link = (): void => addFacts({ port: socket?.localPort ?? '' });
+  if (socket?.connecting === true) socket.once('connect', link);
+  else link();
+}
+
+/** Tells the recorder which stream carries an HTTP/2 call, and its headers. */
+function linkToStream({ addFacts }: EndCall, stream: http2.ClientHttp2Stream): void {
+  if (addFacts === undefined) return;
+  const listOf = (headers: object): HeaderList =>
+    Object.entries(headers).map(([name, value]) => [name, String(value)]);
+  const link = (): void =>
+    addFacts({
+      port: stream.session?.socket.localPort ?? '',
+      stream: stream.id ?? 0,
+      requestHeaders: listOf(stream.sentHeaders),
+    });
+  if (stream.pending) stream.once('ready', link);
+  else link();
+  const onHeaders = (headers: object): void => addFacts({ responseHeaders: listOf(headers) });
+  stream.on('response', onHeaders).on('trailers', onHeaders);
 }
 
 interface FetchMessage {
@@ -57,6 +97,7 @@ interface Diagnostics {
     readonly request: http.ClientRequest & { readonly res?: http.IncomingMessage };
   };
   'undici:request:create': FetchMessage;
+  'undici:client:sendHeaders': FetchMessage & { readonly socket: Socket };
   'undici:request:headers': FetchMessage & { readonly response: { readonly statusCode: number } };
   'undici:request:error': FetchMessage & { readonly error?: NodeJS.ErrnoException };
 }
@@ -78,6 +119,7 @@ function installHttp(): void {
     const end = beginCall(
       `${request.method} ${String(request.getHeader('host') ?? request.host)}${request.path}`,
     );
+    linkToSocket(end, request.socket);
     request.once('close', () => endByStatus(end, request.res?.statusCode));
   });
   const fetches = new WeakMap<object, EndCall>();
@@ -87,6 +129,10 @@ function installHttp(): void {
     );
     if (request.upgrade) end('ok', 'upgrade requested');
     fetches.set(request, end);
+  });
+  observe('undici:client:sendHeaders', ({ request, socket }) => {
+    const end = fetches.get(request);
+    if (end !== undefined) linkToSocket(end, socket);
   });
   observe('undici:request:headers', ({ request, response }) =>
     endByStatus(fetches.get(request), response.statusCode),
@@ -156,7 +202,7 @@ function respondWithDate(this: object, headers: object, options?: { readonly sen
 function adoptServed(session: http2.Http2Session): object {
   adopt(session);
   return session.prependListener('stream', (stream: object) =>
-    Object.assign(stream, fileResponses, { respond: respondWithDate, setTimeout: setIdle }),
+    Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
   );
 }
 
@@ -192,6 +238,7 @@ function installHttp2(describe: GrpcDescriber): void {
           ':path': path,
         } = stream.sentHeaders as Record<string, string>;
         const end = beginCall(`${method} ${host}${path}`);
+        linkToStream(end, stream);
         stream.once('response', (headers) => endByStatus(end, headers[':status']));
         stream.once('close', () => endByStatus(end, undefined));
       }
@@ -221,10 +268,10 @@ function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): v
       return Reflect.apply(stream[name], stream, args) as boolean;
     };
   };
-  once(
-    'write',
-    (bytes) => (end = beginCall(describe(path, (requestBytes = bytes)) ?? path.replace(/^.*\.|^\//, ''))),
-  );
+  once('write', (bytes) => {
+    end = beginCall(describe(path, (requestBytes = bytes)) ?? path.replace(/^.*\.|^\//, ''));
+    linkToStream(end, stream);
+  });
   once('push', (bytes) => end?.('ok', describe(path, requestBytes, bytes) ?? 'ok'));
   const onStatus = ({
     'grpc-status': code,

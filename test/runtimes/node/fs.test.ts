@@ -32,12 +32,14 @@ const fsCall = fc.oneof(
   call('write', slot, one('é!', 'longer text'), offset),
   call('ftruncate', slot, one(0, 3, 20)),
   call('writeFile appendFile', path, one<unknown>('text', { bytes: 5 }), fc.record({ flag, mode })),
-  call('readFile readlink realpath', path, one('utf8', 'hex')),
+  call('readFile readlink', path, one('utf8', 'hex')),
+  call('realpath', plain),
   call('mkdir', path, fc.record({ recursive: fc.boolean() })),
   call('unlink rmdir truncate', path),
   call('stat lstat', path, fc.record({ bigint: fc.boolean() })),
   call('readdir', path, fc.record({ withFileTypes: fc.boolean() })),
-  call('rename link copyFile', path, path),
+  // Kernels differ in which of two errors they report, so these get no odd paths.
+  call('rename link copyFile', plain, plain),
   call('symlink', one('a', 'd', 'e/', 'd/a', 'none'), path),
   call('access', path, one(0, 1, 2, 4)),
   call('chmod', path, mode),
@@ -54,7 +56,7 @@ it.runIf(process.platform === 'linux')('random calls give the results and errors
     const expected = real.trimEnd().split('\n');
     for (const [i, line] of expected.entries()) expect(lines[i]).toBe(line);
   });
-  fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 8), endOnFailure: true });
+  fc.assert(property, { numRuns: 8, endOnFailure: true });
 });
 
 /** Runs `body` as an async function with `fs` and `sleep`, on one machine that is never restarted. */

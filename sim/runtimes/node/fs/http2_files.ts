@@ -2,11 +2,13 @@
  * `respondWithFile` and `respondWithFD` of an HTTP/2 server's streams. Node's own read the file in native code,
  * which would use the real disk and the thread's real descriptors.
  */
+import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream, type ServerStreamFileResponseOptionsWithError as Options } from 'node:http2';
 import { pipeline } from 'node:stream';
 import { builtinOf } from '../builtins.ts';
+import { requireInternal } from '../internals.ts';
 import { current } from '../process.ts';
 import { codedError } from './errors.ts';
 
@@ -33,7 +35,7 @@ function passesCheck(stream: ServerHttp2Stream, stats: NodeFs.Stats, headers: Ou
 }
 
 /** The methods that replace a server stream's own. */
-export const fileResponses = {
+const fileResponses = {
   respondWithFD(this: ServerHttp2Stream, file: number | FileHandle, given = {}, options: Options = {}): void {
     const fd = typeof file === 'number' ? file : file.fd;
     const headers = { ...given };
@@ -65,3 +67,12 @@ export const fileResponses = {
     });
   },
 };
+
+/** Replaces the two methods. Node does not export their class, so they are set when a session gets a stream. */
+export function installFileResponses(): void {
+  const { ServerHttp2Session } = requireInternal('internal/http2/core') as { ServerHttp2Session: typeof EventEmitter };
+  ServerHttp2Session.prototype.emit = function (this: EventEmitter, event: string | symbol, ...args: unknown[]) {
+    if (event === 'stream') Object.assign(Object.getPrototypeOf(args[0]), fileResponses);
+    return EventEmitter.prototype.emit.call(this, event, ...args);
+  };
+}

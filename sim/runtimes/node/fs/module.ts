@@ -17,6 +17,7 @@ import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import type { Callback, NodeProcess } from '../process.ts';
 import { bindingsOf, type NativeFileHandle } from './binding.ts';
 import { codedError, orUndefined } from './errors.ts';
+import { installFileResponses } from './http2_files.ts';
 
 type Exports = Record<string, unknown>;
 
@@ -128,6 +129,7 @@ const modulesOf = (process: NodeProcess): FsModules => new FsModules(process);
 
 /** Gives each process its own `node:fs`. */
 export function installFs(): void {
+  installFileResponses();
   for (const id of ['fs', 'fs/promises'])
     defineBuiltin(id, (process) => process.own(modulesOf).require(id) as object);
 }
