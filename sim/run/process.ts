@@ -20,7 +20,7 @@ import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
-import { TcpSockets } from '../world/tcp.ts';
+import { type TcpAddress, TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
@@ -197,6 +197,12 @@ export class ProcessHost {
     this.checkRunning();
   }
 
+  /** @internal */
+  onTransfer(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+    if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
+    else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
+  }
+
   /** Throws ProcessEnded if the process has ended. */
   checkRunning(): void {
     if (!this.hasEnded) return;
@@ -204,7 +210,7 @@ export class ProcessHost {
     throw new ProcessEnded('the process has ended');
   }
 
-  /** Calls back after a delay on the machine's clock. */
+  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
   setTimer(delayNs: number, callback: () => unknown): void {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
@@ -212,8 +218,9 @@ export class ProcessHost {
       throw new ProgramError(
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
+    const { cause } = this.machine;
     this.machine.clock.armTimer(
-      this.token(() => callback()),
+      this.machine.registerCallback(() => this.enter(cause, callback)),
       Math.round(delayNs),
     );
   }

@@ -54,6 +54,8 @@ export interface TcpOwner {
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;
+  /** Observes the bytes that the process writes and reads. */
+  onTransfer?(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void;
 }
 
 /** Options of `listen`. */

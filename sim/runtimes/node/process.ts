@@ -15,6 +15,7 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
+import type { SourceMap } from 'node:module';
 import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect } from 'node:util';
@@ -30,6 +31,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
+import { trackCallSites, withCallSite } from './call_sites.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -71,6 +73,14 @@ export interface ActiveHandle {
   readonly createdAt?: Error | undefined;
 }
 
+/** A file that a process has loaded. */
+export interface Script {
+  /** The simulated path. */
+  readonly filename: string;
+  readonly realPath: string | null;
+  readonly sourceMap: (() => SourceMap) | undefined;
+}
+
 /** Thrown to unwind the program's stack after it calls `process.exit`. */
 export class Exit extends Error {}
 
@@ -94,6 +104,8 @@ export class NodeProcess {
   wallMs = 0;
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
+  /** The loaded files, by the path that stack traces show. */
+  readonly scripts = new Map<string, Script>();
   readonly activeHandles = new Set<ActiveHandle>();
   /** What Node's native code does after the `exit` event, as with atexit(3). A fatal signal skips it. */
   readonly atExit: (() => void)[] = [];
@@ -132,6 +144,7 @@ export class NodeProcess {
     this.random = new RandomStream(spec.randomPath);
     this.delays = this.random.fork('delays');
     this.startedNs = this.nowNs = nowNs;
+    if (spec.capture === 'sources') this.cleanups.add(trackCallSites());
   }
 
   get uptimeMs(): number {
@@ -141,11 +154,11 @@ export class NodeProcess {
   /** Returns typed proxies for the functions that the simulation's thread provides to this process. */
   remote<Calls>(): Remote<Calls> {
     return {
-      send: createProxy((call) => void (this.isOver || this.batch.push(call))),
+      send: createProxy((call) => void (this.isOver || this.batch.push(this.located(call)))),
       call: createProxy((call) => {
         if (this.isOver) throw new Exit();
         try {
-          return this.world.systemCall(this.takeBatch(), call);
+          return this.world.systemCall(this.takeBatch(), this.located(call));
         } catch (error) {
           if ((error as Error).name !== 'ProcessEnded') throw error;
           // A fault has landed at the boundary of this call or of a queued one.
@@ -154,6 +167,10 @@ export class NodeProcess {
         }
       }),
     } as Remote<Calls>;
+  }
+
+  private located(call: NamedCall): NamedCall {
+    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
   }
 
   takeBatch(): NamedCall[] {
@@ -278,7 +295,7 @@ export class NodeProcess {
       thrown && {
         name: text(thrown.name),
         message: text(thrown.message),
-        stack: text(thrown.stack ?? thrown.message),
+        stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
       },
     );
     this.isOver = true;
@@ -303,6 +320,17 @@ const { setImmediate: nextRound } = timers;
 /** Returns the simulated process whose code is running now, or null if there is none. */
 export function currentOrNone(): NodeProcess | null {
   return running;
+}
+
+/** Runs `work` while no process is the current one. */
+export function withoutProcess<Result>(work: () => Result): Result {
+  const process = running;
+  running = null;
+  try {
+    return work();
+  } finally {
+    running = process;
+  }
 }
 
 export function current(): NodeProcess {
@@ -417,9 +445,22 @@ export function captureStack(): Error {
   return error;
 }
 
+/** Matches the path, line and column at the end of each frame of a stack trace. */
+export const stackPosition =
+  /(?<=at (?:async )?|\()((?:\/|file:|[A-Z]:)[^\n]*?):(\d+):(\d+)(?=\)?(?: \{)?$)/gm;
+
+/** Returns an error's stack with the real paths of the current process's files, instead of simulated ones. */
+export function realStackOf(error: Pick<Error, 'stack'>): string {
+  return String(error.stack).replace(
+    stackPosition,
+    (_, path: string, line: string, column: string) =>
+      `${running?.scripts.get(path)?.realPath ?? path}:${line}:${column}`,
+  );
+}
+
 /** Returns the innermost stack frame in the user's own code or, if there is none, in a package. */
 export function locationOf(error = captureStack()): Located {
-  return locate(String(error.stack));
+  return locate(realStackOf(error));
 }
 
 /**

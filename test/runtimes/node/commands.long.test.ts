@@ -29,7 +29,7 @@ it('the documented test fails, is shrunk and writes a timeline', () => {
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*charged \{ invoice[^]*Shrunk to \d+ of \d+ faults[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*shrunk to \d+ of \d+ faults[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 
