@@ -187,7 +187,7 @@ export class FileSystem {
     const follow = !exclusive && options.noFollow !== true;
     if (create) {
       // A trailing slash fails before the last component is looked at.
-      const location = this.tree.resolve(path, 'open', follow && !path.endsWith('/'));
+      const location = this.tree.resolve(path, 'open', follow && 'unlessSlash');
       if (location.hasSlash && !isDots(location.name)) throw new FileError('EISDIR', 'open', path);
       if (location.node === undefined || exclusive) {
         const file = new VirtualFile();

@@ -259,7 +259,7 @@ export class Tree {
    * Resolves an absolute path as path_resolution(7) describes. `follow` says whether a symbolic link in the
    * last component is followed. Throws FileError unless all other components lead to a directory.
    */
-  resolve(path: string, syscall: string, follow: boolean): Location {
+  resolve(path: string, syscall: string, follow: boolean | 'unlessSlash'): Location {
     if (path === '') throw new FileError('ENOENT', syscall, path);
     if (isLonger(path, pathBytesMax)) throw new FileError('ENAMETOOLONG', syscall, path);
     const { root } = this;
@@ -277,7 +277,8 @@ export class Tree {
       if (isLonger(name, nameBytesMax)) throw new FileError('ENAMETOOLONG', syscall, path);
       if (name === '.') continue;
       node = name === '..' ? (inodeOf(directory).parent ?? root) : this.child(directory, name);
-      if (node === undefined || inodeOf(node).type !== 'symlink' || (rest.length === 0 && !follow)) continue;
+      if (node === undefined || inodeOf(node).type !== 'symlink') continue;
+      if (rest.length === 0 && (follow === 'unlessSlash' ? hasSlash : !follow)) continue;
       if (++links > symlinksMax) throw new FileError('ELOOP', syscall, path);
       const { target } = inodeOf(node);
       hasSlash ||= rest.length === 0 && target.endsWith('/');

@@ -31,8 +31,7 @@ function argumentOf(value) {
 function describe(value) {
   if (value?.isFile === undefined) return value;
   if (value instanceof fs.Dirent) return [value.name, value.isFile(), value.isDirectory(), value.isSymbolicLink()];
-  const times = Number(value.mtimeMs) < 1e6 ? String(value.mtimeMs) : 'recent';
-  return [value.mode.toString(8), times, ...(value.isDirectory() ? [] : [value.size, value.nlink].map(String))];
+  return [value.mode.toString(8), ...(value.isDirectory() ? [] : [value.size, value.nlink].map(String))];
 }
 
 async function perform([form, name, ...given]) {
@@ -40,6 +39,7 @@ async function perform([form, name, ...given]) {
   const args = given.map(argumentOf);
   const result = await forms[form](name, args);
   if (name === 'open' || name === 'close') return void (slots[slot] = result);
+  if (name.endsWith('utimes')) return fs[name === 'utimes' ? 'statSync' : 'lstatSync'](args[0]).mtimeMs;
   return name === 'read' ? [result, args[1]] : result;
 }
 
