@@ -178,11 +178,19 @@ function resolveNames(
  * that were already down stay down, so that a program that had finished does not run again.
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
-  const running = machines.filter((each) => nemesis.isUp(each));
-  for (const machine of running)
+  const running = machines
+    .map((machine) => [machine, how === 'crash' ? undefined : drawProcess(nemesis, machine)] as const)
+    .filter((target) => nemesis.isUp(...target));
+  for (const [machine, process] of running)
     if (how === 'crash') nemesis.crash(machine, nemesis.random.pick(['drop', 'drop', 'tear']));
-    else nemesis[how](machine);
-  return () => running.forEach((machine) => nemesis.restart(machine));
+    else nemesis[how](machine, process);
+  return () => running.forEach((target) => nemesis.restart(...target));
+}
+
+/** Picks one of a machine's several processes, or undefined for the whole machine. */
+function drawProcess(nemesis: Nemesis, machine: number): string | undefined {
+  const names = nemesis.processes(machine);
+  return names.length > 1 && nemesis.random.chance(2, 3) ? nemesis.random.pick(names) : undefined;
 }
 
 /**
@@ -268,14 +276,21 @@ const disruptions: readonly Disruption[] = [
     weight: 3,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
   },
-  { family: 'stop', aim: atEffects, start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop') },
+  {
+    family: 'stop',
+    aim: atEffects,
+    // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
+    appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop'),
+  },
   {
     family: 'pause',
     aim: atMessages,
     weight: 3,
     start(nemesis, victim) {
-      nemesis.pause(victim);
-      return () => nemesis.resume(victim);
+      const process = drawProcess(nemesis, victim);
+      nemesis.pause(victim, process);
+      return () => nemesis.resume(victim, process);
     },
   },
   {

@@ -20,7 +20,8 @@ import { FaultRegistry } from '../faults/registry.ts';
 import { boundaryOf, type FaultTrigger, triggerAt } from '../faults/trigger.ts';
 import { siteOf } from '../world/boundaries.ts';
 import { VirtualMachine } from './machine.ts';
-import { type NodeStatus, ProcessMachine } from './process.ts';
+import type { NodeStatus } from './process.ts';
+import { ProcessMachine } from './process_machine.ts';
 import { tcpOf } from './tcp_bridge.ts';
 import type { MachineGroup, World } from './world.ts';
 
@@ -283,12 +284,17 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       if (policy !== this.diskPolicy(number))
         reject(`${name} has a different disk policy: name machines of one service.`);
     }
+    const nameOf = (number: number): string => this.world.nameOf(number);
+    const problem =
+      owner === undefined ? this.faults.find(action)?.findProblem?.(this, action, nameOf) : undefined;
+    if (problem !== undefined) reject(problem);
   }
 
   private defaultView({ members, machines }: MachineGroup): GroupView {
     const statusOf = (number: number): NodeStatus | undefined => {
       const machine = this.machine(number);
-      return machine instanceof ProcessMachine ? machine.host?.status : undefined;
+      const statuses = machine instanceof ProcessMachine ? machine.hosts.map(({ status }) => status) : [];
+      return statuses.find(({ role }) => role !== 'follower') ?? statuses[0];
     };
     const isMember = (number: number): boolean =>
       members.includes(number) || this.machine(number).incarnation > 0;

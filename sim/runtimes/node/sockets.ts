@@ -27,7 +27,7 @@ import {
   markActivity,
 } from './process.ts';
 import type { SocketInfo } from './net/system_calls.ts';
-import { Timeout } from './time.ts';
+import { startTimer } from './event_loop.ts';
 
 /** A socket, with the internals that the runtime uses. */
 interface SocketInternals extends net.Socket {
@@ -156,7 +156,7 @@ class SocketState implements ConnectionOwner, ActiveHandle {
   /** Called after the socket has closed. */
   onClosed: () => void = () => undefined;
   private readonly socket: SocketInternals;
-  private readonly idleTimers = new Map<object, Timeout>();
+  private readonly idleTimers = new Map<object, NodeJS.Timeout>();
   private readonly inContext = this.process.bound((work: Callback) => work());
   private onRefused: (code: string) => void = () => undefined;
   private isRef = true;
@@ -200,7 +200,7 @@ class SocketState implements ConnectionOwner, ActiveHandle {
     this.idleTimers.delete(emitter);
     if (listener !== undefined) emitter[ms > 0 ? 'once' : 'off']('timeout', listener);
     const emitTimeout = (): unknown => emitter.destroyed || emitter.emit('timeout');
-    if (ms > 0) this.idleTimers.set(emitter, new Timeout(emitTimeout, Math.min(ms, 2 ** 31 - 1)).unref());
+    if (ms > 0) this.idleTimers.set(emitter, startTimer(emitTimeout, Math.min(ms, 2 ** 31 - 1)).unref());
   }
 
   private touch(): void {

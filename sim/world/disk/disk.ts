@@ -682,9 +682,11 @@ function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutc
  * sector. Each file is decided separately because the kernel writes files back independently.
  */
 function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
-  if (file.isRewritten && random.below(4) > 0) {
-    file.hardenTruncation();
-    if (random.below(3) > 0) return file.crashDropping(counts);
+  // A truncation frees its blocks only when it is durable, so new data never lands among the old.
+  if (file.isRewritten) {
+    const step = random.below(4);
+    if (step > 0) file.hardenTruncation();
+    if (step < 3) return file.crashDropping(counts);
   }
   const draw = file.hasUnsynced() ? random.below(6) : 0;
   if (draw === 0) file.crashKeeping(counts);

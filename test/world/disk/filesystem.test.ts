@@ -69,9 +69,10 @@ describe('a power loss', () => {
   it('can leave a file empty after an unsynced overwrite', () => {
     const overwrite = (process: Process): void => {
       process.writeDurably('/data/a', 'old');
-      process.write('/data/a', 'new');
+      process.write('/data/a', 'newer');
     };
-    expect(statesAfter(overwrite, ['/data/a'])).toEqual(expect.arrayContaining(['', 'new', 'old']));
+    const states = statesAfter(overwrite, ['/data/a']);
+    expect(states.filter((text) => text !== '\0'.repeat(5))).toEqual(['', 'newer', 'old']);
   });
 
   it('can tear an overwrite of the same size between sectors, but cannot empty the file', () => {
