@@ -8,7 +8,9 @@ import { ascii, DiskBench } from './host.ts';
 
 const project: LowerLayer = {
   find: (path) =>
-    path === '/app' || path === '/app/config' ? { isDirectory: path === '/app', size: 'shipped'.length } : null,
+    path === '/app' || path === '/app/config'
+      ? { isDirectory: path === '/app', size: 'shipped'.length }
+      : null,
   list: () => ['config'],
   read: () => ascii('shipped'),
 };
@@ -144,7 +146,10 @@ describe('a power loss', () => {
     const append = (process: Process): unknown => process.write('/app/config', '!', { append: true });
     expect(statesAfter(append, ['/app/config'], 'drop')).toEqual(['shipped']);
     expect(statesAfter(append, ['/app/config'], 'keep')).toEqual(['shipped!']);
-    expect(statesAfter(({ files }) => files.unlink('/app/config'), ['/app/config'])).toEqual(['-', 'shipped']);
+    expect(statesAfter(({ files }) => files.unlink('/app/config'), ['/app/config'])).toEqual([
+      '-',
+      'shipped',
+    ]);
   });
 });
 
@@ -160,7 +165,9 @@ it('every call that has an effect ends with an I/O boundary', () => {
   files.unlink('/data/b');
   files.rmdir('/data/d');
   expect(process.boundaries.map((each) => each.replace('/data/', ''))).toEqual(
-    'create d,create d/a,write d/a,truncate d/a,write d/a,sync d/a,synced d/a,rename b,create c,create s,remove b,remove d'.split(','),
+    'create d,create d/a,write d/a,truncate d/a,write d/a,sync d/a,synced d/a,rename b,create c,create s,remove b,remove d'.split(
+      ',',
+    ),
   );
 });
 
@@ -169,7 +176,9 @@ it('a write that fills the disk is short, the next one fails, and a later sync s
   bench.disk.faults.fullAtBytes = 5000;
   const descriptor = files.open('/data/a', { write: true, create: true });
   expect(files.write(descriptor, new Uint8Array(10_000))).toBe(4096);
-  expect(() => files.write(descriptor, new Uint8Array(5904))).toThrow(expect.objectContaining({ code: 'ENOSPC' }));
+  expect(() => files.write(descriptor, new Uint8Array(5904))).toThrow(
+    expect.objectContaining({ code: 'ENOSPC' }),
+  );
   files.fsyncNow(descriptor);
   expect(files.statfs('/').freeBytes).toBe(904);
 });

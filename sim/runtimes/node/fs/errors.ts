@@ -21,7 +21,10 @@ export function textOf(path: NativePath): string {
 }
 
 /** Reverses `textOf`, and encodes the bytes as the `encoding` option asks. */
-export function encodeName(path: string, encoding: BufferEncoding | 'buffer' | null | undefined): string | Buffer {
+export function encodeName(
+  path: string,
+  encoding: BufferEncoding | 'buffer' | null | undefined,
+): string | Buffer {
   // Latin-1 keeps the low byte of each escape.
   const encode = (name: string): string =>
     Buffer.from(name, /[\udc80-\udcff]/u.test(name) ? 'latin1' : 'utf8').toString('latin1');

@@ -5,7 +5,12 @@
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream, type ServerStreamFileResponseOptionsWithError as Options } from 'node:http2';
+import {
+  constants,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Stream,
+  type ServerStreamFileResponseOptionsWithError as Options,
+} from 'node:http2';
 import { pipeline } from 'node:stream';
 import { builtinOf } from '../builtins.ts';
 import { requireInternal } from '../internals.ts';
@@ -15,7 +20,13 @@ import { codedError } from './errors.ts';
 const currentFs = (): typeof NodeFs => builtinOf(current(), 'fs') as typeof NodeFs;
 
 /** Sends the headers, and then the range of the file that the options select. */
-function send(stream: ServerHttp2Stream, fd: number, headers: OutgoingHttpHeaders, options: Options, autoClose: boolean): void {
+function send(
+  stream: ServerHttp2Stream,
+  fd: number,
+  headers: OutgoingHttpHeaders,
+  options: Options,
+  autoClose: boolean,
+): void {
   const { offset = 0, length = -1, waitForTrailers = false } = options;
   const end = length < 0 ? Infinity : offset + Math.max(0, length - 1);
   const file = currentFs().createReadStream('', { fd, start: offset, end, autoClose });
@@ -28,9 +39,17 @@ function send(stream: ServerHttp2Stream, fd: number, headers: OutgoingHttpHeader
 }
 
 /** Whether the program's `statCheck` lets the response go ahead. It can also change the headers. */
-function passesCheck(stream: ServerHttp2Stream, stats: NodeFs.Stats, headers: OutgoingHttpHeaders, options: Options): boolean {
+function passesCheck(
+  stream: ServerHttp2Stream,
+  stats: NodeFs.Stats,
+  headers: OutgoingHttpHeaders,
+  options: Options,
+): boolean {
   const { offset, length } = options;
-  const verdict: unknown = options.statCheck?.call(stream, stats, headers, { offset: offset ?? 0, length: length ?? -1 });
+  const verdict: unknown = options.statCheck?.call(stream, stats, headers, {
+    offset: offset ?? 0,
+    length: length ?? -1,
+  });
   return verdict !== false && !stream.headersSent;
 }
 
@@ -42,7 +61,8 @@ const fileResponses = {
     if (options.statCheck === undefined) return send(this, fd, headers, options, false);
     currentFs().fstat(fd, (error, stats) => {
       if (error !== null) this.destroy(error);
-      else if (!this.destroyed && passesCheck(this, stats, headers, options)) send(this, fd, headers, options, false);
+      else if (!this.destroyed && passesCheck(this, stats, headers, options))
+        send(this, fd, headers, options, false);
     });
   },
 
@@ -54,8 +74,14 @@ const fileResponses = {
       if (failure !== null) return fail(failure);
       fs.fstat(fd, (error, stats) => {
         const problem =
-          error ?? (stats.isDirectory() ? codedError('ERR_HTTP2_SEND_FILE', 'Directories cannot be sent') : null);
-        if (problem !== null || this.destroyed || this.closed || !passesCheck(this, stats, headers, options)) {
+          error ??
+          (stats.isDirectory() ? codedError('ERR_HTTP2_SEND_FILE', 'Directories cannot be sent') : null);
+        if (
+          problem !== null ||
+          this.destroyed ||
+          this.closed ||
+          !passesCheck(this, stats, headers, options)
+        ) {
           fs.close(fd, () => undefined);
           if (problem !== null) fail(problem);
           return;
@@ -70,8 +96,14 @@ const fileResponses = {
 
 /** Replaces the two methods. Node does not export their class, so they are set when a session gets a stream. */
 export function installFileResponses(): void {
-  const { ServerHttp2Session } = requireInternal('internal/http2/core') as { ServerHttp2Session: typeof EventEmitter };
-  ServerHttp2Session.prototype.emit = function (this: EventEmitter, event: string | symbol, ...args: unknown[]) {
+  const { ServerHttp2Session } = requireInternal('internal/http2/core') as {
+    ServerHttp2Session: typeof EventEmitter;
+  };
+  ServerHttp2Session.prototype.emit = function (
+    this: EventEmitter,
+    event: string | symbol,
+    ...args: unknown[]
+  ) {
     if (event === 'stream') Object.assign(Object.getPrototypeOf(args[0]), fileResponses);
     return EventEmitter.prototype.emit.call(this, event, ...args);
   };
