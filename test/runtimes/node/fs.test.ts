@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { FaultFamily } from '../../../sim/faults/default_nemesis.ts';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import type { Scenario } from '../../../sim/run/scenario.ts';
 import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
@@ -186,6 +187,30 @@ describe('faults', () => {
       console.log(Date.now() - startMs > 100);`;
     expect(run(body, withDisk(settings))).toEqual([isSlow]);
   });
+});
+
+describe('the default nemesis', () => {
+  const failuresOf = (source: string, family: FaultFamily) =>
+    simulated({ 'a.js': `const fs = require('fs'); ${source}` }, { nemesis: { faults: [family] }, durationMs: 5000, recoveryMs: 0 }).violations.map(({ fields }) => fields['text']);
+
+  it('finds a leak of descriptors, and accepts a program that closes them', () => {
+    const opening = (then: string): string => `setInterval(() => ${then}(fs.openSync('/data')), 20);`;
+    expect(failuresOf(opening('void'), 'openFiles')).toEqual([expect.stringContaining('EMFILE')]);
+    expect(failuresOf(opening('fs.closeSync'), 'openFiles')).toEqual([]);
+  });
+
+  it('slows reads down', () => {
+    const source = `setInterval(async () => {
+      const startMs = Date.now();
+      await fs.promises.readFile(__filename);
+      if (Date.now() - startMs > 50) throw new Error('slow');
+    }, 50);`;
+    expect(failuresOf(source, 'slowDisk')).toEqual(['slow']);
+  });
+});
+
+it('node() rejects `files` in which one path is both a file and a directory', () => {
+  expect(() => run('', {}, { files: { '/data/a': '', '/data/a/b': '' } })).toThrow('"/data/a/b"');
 });
 
 it('no function or option of fs reaches the real disk', () => {

@@ -15,6 +15,7 @@ import { ReadableStream } from 'node:stream/web';
 import { defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import type { Callback, NodeProcess } from '../process.ts';
+import { dispatch } from '../protocol.ts';
 import { bindingsOf, type NativeFileHandle } from './binding.ts';
 import { codedError, orUndefined } from './errors.ts';
 import { installFileResponses } from './http2_files.ts';
@@ -71,9 +72,22 @@ class FsModules {
     const overrides = Object.getOwnPropertyDescriptors({
       isWindows: false,
       isMacOS: false,
-      defineLazyProperties,
+      defineLazyProperties, deprecate: this.deprecate.bind(this),
     });
     return Object.create(requireInternal(id) as object, overrides);
+  }
+
+  /** Node's own warns once for the whole thread, so only the first run would get the warning. */
+  private deprecate(original: Callback, message: string, code: string): Callback {
+    let hasWarned = false;
+    const warn = (): void => {
+      if (!hasWarned) dispatch(this.process.api, ['emitWarning', [message, 'DeprecationWarning', code]]);
+      hasWarned = true;
+    };
+    return new Proxy(original, {
+      apply: (...args) => (warn(), Reflect.apply(...args)),
+      construct: (...args) => (warn(), Reflect.construct(...args) as object),
+    });
   }
 
   /** Unlike Node's, this Blob holds a copy, so it stays readable after the file has changed. */
