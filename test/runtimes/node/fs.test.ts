@@ -191,7 +191,10 @@ describe('faults', () => {
 
 describe('the default nemesis', () => {
   const failuresOf = (source: string, family: FaultFamily) =>
-    simulated({ 'a.js': `const fs = require('fs'); ${source}` }, { nemesis: { faults: [family] }, durationMs: 5000, recoveryMs: 0 }).violations.map(({ fields }) => fields['text']);
+    simulated(
+      { 'a.js': `const fs = require('fs'); ${source}` },
+      { nemesis: { faults: [family] }, durationMs: 5000, recoveryMs: 0 },
+    ).violations.map(({ fields }) => fields['text']);
 
   it('finds a leak of descriptors, and accepts a program that closes them', () => {
     const opening = (then: string): string => `setInterval(() => ${then}(fs.openSync('/data')), 20);`;

@@ -72,7 +72,8 @@ class FsModules {
     const overrides = Object.getOwnPropertyDescriptors({
       isWindows: false,
       isMacOS: false,
-      defineLazyProperties, deprecate: this.deprecate.bind(this),
+      defineLazyProperties,
+      deprecate: this.deprecate.bind(this),
     });
     return Object.create(requireInternal(id) as object, overrides);
   }
