@@ -8,8 +8,9 @@
  *     process exit              pending syncs complete without a callback (`abandonSyncs`), and the next
  *                               process sees the same page cache
  *
- * files.ts stores the contents. faults.ts has the fault model. The methods of the `Disk` port take paths. Those
- * that take a node are for filesystem.ts, whose open files can have several names or none.
+ * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model. The methods of
+ * the `Disk` port take paths. Those that take a node are for filesystem.ts, whose open files can have several
+ * names or none.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
@@ -24,21 +25,8 @@ import {
 } from '../../../core/ports.ts';
 import type { RandomStream } from '../random.ts';
 import { type CrashMode, defaultDiskLatency, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
-import {
-  copyChange,
-  type CopyNode,
-  type NameChange,
-  Namespace,
-  type Node,
-  nodeCopier,
-  type Ranges,
-  rangesBytes,
-  rangesTouch,
-  type SectorCounts,
-  touchedSectors,
-  VirtualDirectory,
-  VirtualFile,
-} from './files.ts';
+import { type Ranges, rangesBytes, rangesTouch, type SectorCounts, touchedSectors, VirtualFile } from './files.ts';
+import { copyChange, type CopyNode, type NameChange, Namespace, type Node, nodeCopier, VirtualDirectory } from './names.ts';
 
 /** What a virtual disk needs from the world: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
@@ -49,7 +37,10 @@ export interface DiskHost {
    * in FIFO order.
    */
   scheduleCompletion(id: number, atNs: number): void;
-  /** `data` is valid only during the call. It is absent if the file was merely given its name, or if the bytes are computed on demand. */
+  /**
+   * `data` is valid only during the call. It is absent if the file was merely given its name, or if the bytes
+   * are computed on demand.
+   */
   onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void;
   /**
    * Called when a sync starts. `bytes` is the amount of data that it will make durable. For `syncDirectory`,
@@ -213,8 +204,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Starts an fsync(2) of a file or directory. As on ext4, XFS and Btrfs, it also persists the names that lead
-   * to the target through the directories `above` it, but not the other names in those directories.
+   * Starts an fsync(2) of a file or directory. As on ext4, XFS and Btrfs, it also persists the names that
+   * lead to the target through the directories `above` it, but not the other names in those directories.
    */
   fsync(target: Node, above: readonly VirtualDirectory[], path: string, token: Token): void {
     const file = target.kind === 'file' ? target : null;
@@ -299,8 +290,8 @@ export class VirtualDisk implements Disk {
       return sync.writeError;
     }
     if (file !== null && !sync.hardened) this.hardenFile(sync, file);
-    // An fsync takes its names only now. If it held them while it runs, a concurrent fsync that needs the same
-    // names could complete without them.
+    // An fsync takes its names only now. If it held them while it runs, a concurrent fsync that needs the
+    // same names could complete without them.
     const { coveredNames } = sync;
     if (coveredNames !== null)
       this.hardenNames(sync, this.names.takeCovered(coveredNames.nodes, coveredNames.before));

@@ -17,7 +17,8 @@ import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.t
 import type { BoundaryKind } from '../boundaries.ts';
 import type { RandomStream } from '../random.ts';
 import type { SyncCompletion, VirtualDisk } from './disk.ts';
-import { type Node, type VirtualDirectory, VirtualFile } from './files.ts';
+import { VirtualFile } from './files.ts';
+import { type Node, type VirtualDirectory } from './names.ts';
 import {
   ancestorsOf,
   diskPathIn,
@@ -141,7 +142,7 @@ export class FileSystem {
     this.openFiles = Array.from({ length: standardDescriptors }, () => standard);
   }
 
-  // --- For runtimes and services. These are not system calls: they are not traced, and no fault affects them.
+  // --- For runtimes and services. These are not system calls, so they are neither traced nor faulty.
 
   /** @internal */
   mount(lower: LowerLayer): void {

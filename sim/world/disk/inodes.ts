@@ -1,9 +1,10 @@
 /**
  * The directory tree as programs see it: metadata, symbolic links, path resolution and the lower layer.
  *
- * The lower layer holds read-only files, such as the user's project. When a lookup first meets one of them, it
- * grafts a node into the disk's tree, as if the node had been durable there since before the run. From then on
- * it can be renamed, linked and removed like any other. Its bytes move to the disk at the first write.
+ * The lower layer holds read-only files, such as the user's project. When a lookup first meets one of them,
+ * it grafts a node into the disk's tree, as if the node had been durable there since before the run. From
+ * then on it can be renamed, linked and removed like any other. Its bytes move to the disk at the first
+ * write.
  *
  * Whether a node has been grafted must never be observable, because `peek` grafts too. So inode numbers are
  * assigned by the first `stat`.
@@ -12,7 +13,8 @@ import { compareStrings, fromText } from '../../../core/base/bytes.ts';
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import { epochNs } from '../time.ts';
 import type { VirtualDisk } from './disk.ts';
-import { type Node, VirtualDirectory, VirtualFile } from './files.ts';
+import { VirtualFile } from './files.ts';
+import { type Node, VirtualDirectory } from './names.ts';
 
 /** The errno of a failed call. */
 export type FileErrorCode =
@@ -351,8 +353,8 @@ export class Tree {
 }
 
 /**
- * Returns the contents of a file on a disk, for checkers. It follows symbolic links. Returns null if there is no
- * such file, or if it is an unchanged file of the lower layer.
+ * Returns the contents of a file on a disk, for checkers. It follows symbolic links. Returns null if there is
+ * no such file, or if it is an unchanged file of the lower layer.
  */
 export function writtenBytesAt(disk: VirtualDisk, path: string): Uint8Array | null {
   if (!inodeCounts.has(disk.root)) return disk.peek(path.replace(/^\//, ''));

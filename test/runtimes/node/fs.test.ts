@@ -112,8 +112,8 @@ describe('asynchronous calls', () => {
     expect(run(body)).toEqual(['true']);
   });
 
-  it.each(['w', 'a'])('do not interleave two large writes (flag %s)', (flag) => {
-    const body = `const file = await fs.promises.open('/data/a', '${flag}');
+  it.each(['w', 'a'])('do not interleave two large writes (flag %s)', (flags) => {
+    const body = `const file = await fs.promises.open('/data/a', '${flags}');
       await Promise.all(['a', 'b'].map((letter) => file.write(letter.repeat(1e6))));
       console.log(fs.readFileSync('/data/a', 'utf8').match(/a+|b+/g).length);`;
     expect(run(body)).toEqual(['2']);
@@ -234,7 +234,8 @@ it('no function or option of fs reaches the real disk', () => {
       () => new fs.Utf8Stream({ dest: at('fast'), sync: true }),
       () => fs.globSync(at('*'))[0].length,
     ];
-    for (const attempt of attempts) await (async () => attempt())().then(() => console.log(String(attempt)), () => {});
+    for (const attempt of attempts)
+      await (async () => attempt())().then(() => console.log(String(attempt)), () => {});
     console.log('done');`;
   expect(run(body)).toEqual(['done']);
   expect(readdirSync(real)).toEqual(before);

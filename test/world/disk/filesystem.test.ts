@@ -1,4 +1,7 @@
-/** What the file system calls leave on the disk. test/runtimes/node/fs.test.ts compares their results with Linux. */
+/**
+ * What the file system calls leave on the disk. test/runtimes/node/fs.test.ts compares their results with
+ * Linux.
+ */
 import { describe, expect, it } from 'vitest';
 import type { DiskErrorCode } from '../../../core/ports.ts';
 import type { CrashMode } from '../../../sim/world/disk/faults.ts';

@@ -27,15 +27,12 @@ const { validateInt32 } = requireInternal('internal/validators') as {
   readonly validateInt32: (value: unknown, name: string, min: number) => void;
 };
 
-const descriptorCalls = new Set(
-  'close read readBuffers writeBuffer writeBuffers writeString ftruncate fsync fdatasync fstat fchmod fchown futimes'.split(
-    ' ',
-  ),
-);
+/** The functions whose first argument is a descriptor. */
+const descriptorCalls = /^(?:close|read|readBuffers|writeBuffers?|writeString|f[a-z]+)$/;
 
 /** Checks the arguments that Node leaves to its native code. */
 function validate(name: string, args: readonly unknown[]): void {
-  if (descriptorCalls.has(name)) validateInt32(args[0], 'fd', 0);
+  if (descriptorCalls.test(name)) validateInt32(args[0], 'fd', 0);
   const mode = name === 'access' ? args[1] : name === 'copyFile' ? args[2] : undefined;
   if (mode === undefined || mode === null) return;
   if (typeof mode !== 'number')

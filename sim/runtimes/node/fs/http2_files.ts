@@ -1,6 +1,6 @@
 /**
- * `respondWithFile` and `respondWithFD` of an HTTP/2 server's streams. Node's own read the file in native code,
- * which would use the real disk and the thread's real descriptors.
+ * `respondWithFile` and `respondWithFD` of an HTTP/2 server's streams. Node's own read the file in native
+ * code, which would use the real disk and the thread's real descriptors.
  */
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
@@ -94,7 +94,9 @@ const fileResponses = {
   },
 };
 
-/** Replaces the two methods. Node does not export their class, so they are set when a session gets a stream. */
+/**
+ * Replaces the two methods. Node does not export their class, so they are set when a session gets a stream.
+ */
 export function installFileResponses(): void {
   const { ServerHttp2Session } = requireInternal('internal/http2/core') as {
     ServerHttp2Session: typeof EventEmitter;

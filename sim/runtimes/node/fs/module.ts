@@ -56,7 +56,9 @@ class FsModules {
     return own.exports;
   }
 
-  /** Returns the parts of a shared module that would otherwise lead to the real disk or depend on the host. */
+  /**
+   * Returns the parts of a shared module that would otherwise lead to the real disk or depend on the host.
+   */
   private substitute(id: string): object | undefined {
     if (id === 'internal/blob') return { createBlobFromFilePath: this.readBlob.bind(this) };
     if (id === 'internal/webstreams/adapters') return { newReadableStreamFromStreamBase: webStreamOf };

@@ -108,7 +108,9 @@ export class FileCalls {
     }) as Files;
   }
 
-  /** Prefixes a relative path with the working directory. `..` is left to the filesystem, because of links. */
+  /**
+   * Prefixes a relative path with the working directory. `..` is left to the filesystem, because of links.
+   */
   absolute(path: NativePath): string {
     const text = textOf(path);
     return text === '' || text.startsWith('/') ? text : `${this.process.api.cwd?.() ?? ''}/${text}`;

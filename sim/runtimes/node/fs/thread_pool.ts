@@ -3,9 +3,10 @@
  *
  *     call -> waits for one of four threads -> takes effect -> the event loop runs the callback
  *
- * Each arrow takes a short random time. So a call is usually not yet done when it returns, it reads its buffer
- * later, and concurrent calls take effect in any order and complete in any other. Jobs leave the queue in
- * order, so a pool of one thread (`UV_THREADPOOL_SIZE=1`) keeps the order, and four slow syncs delay all calls.
+ * Each arrow takes a short random time. So a call is usually not yet done when it returns, it reads its
+ * buffer later, and concurrent calls take effect in any order and complete in any other. Jobs leave the queue
+ * in order, so a pool of one thread (`UV_THREADPOOL_SIZE=1`) keeps the order, and four slow syncs delay all
+ * calls.
  */
 import type { FileErrorCode } from '../../../world/disk/inodes.ts';
 import type { RandomStream } from '../../../world/random.ts';
@@ -77,8 +78,8 @@ export class ThreadPool {
     const job = this.running.size < this.threads ? this.queue.shift() : undefined;
     if (job === undefined) return;
     this.running.add(job);
-    // A thread can be quicker than the rest of the code that submitted the job. If other jobs are queued, this
-    // could recurse without a bound.
+    // A thread can be quicker than the rest of the code that submitted the job. If other jobs are queued,
+    // this could recurse without a bound.
     if (this.queue.length === 0 && this.random.chance(1, 4)) this.advance(job, null);
     else this.process.later(() => this.advance(job, null), this.random.exponential(wakeUpNs));
   }

@@ -1,6 +1,6 @@
 /**
- * The native handles beneath `fs.watch` (inotify) and `fs.watchFile` (polling with `stat`). Node's own classes
- * sit on top of them, including its recursive watcher for Linux.
+ * The native handles beneath `fs.watch` (inotify) and `fs.watchFile` (polling with `stat`). Node's own
+ * classes sit on top of them, including its recursive watcher for Linux.
  */
 import { constants } from 'node:os';
 import timers from 'node:timers';

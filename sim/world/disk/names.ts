@@ -1,0 +1,321 @@
+/**
+ * The names on a disk, in two versions: what lookups see, and what survives a power loss. Creations, removals
+ * and renames take effect at once, and wait in an ordered list until a sync makes them durable:
+ *
+ *     create t, sync t, rename t to f     live f    durable t    a power loss leaves t or f
+ *     sync the directory                  live f    durable f
+ */
+import { assert } from '../../../core/base/assert.ts';
+import { compareStrings } from '../../../core/base/bytes.ts';
+import type { Random } from '../../../core/ports.ts';
+import type { VirtualFile } from './files.ts';
+
+/** What a name refers to. */
+export type Node = VirtualFile | VirtualDirectory;
+
+/** A directory in two versions: `live` is what lookups see, and `durable` is what a crash leaves. */
+export class VirtualDirectory {
+  readonly kind = 'directory';
+  live = new Map<string, Node>();
+  durable = new Map<string, Node>();
+}
+
+/**
+ * An atomic change to directory entries: a creation, a removal or a rename. As in a journaling file system, a
+ * crash keeps all of a rename or none of it.
+ */
+export interface NameChange {
+  /** The position of this change among all changes of its disk. */
+  readonly sequence: number;
+  /** Whether this change gave a regular file its first name. */
+  readonly isNewFile: boolean;
+  readonly removeFrom: VirtualDirectory | null;
+  readonly removeName: string;
+  readonly addTo: VirtualDirectory | null;
+  readonly addName: string;
+  readonly node: Node;
+}
+
+/**
+ * Whether `later` can be durable only if `earlier` is. POSIX does not order changes to directories, but every
+ * journaling file system orders those that involve the same name or the same inode. Otherwise a log rotation
+ * (rename `log` to `log.1`, create `log`) could lose the synced contents of the old log.
+ */
+function dependsOn(later: NameChange, earlier: NameChange): boolean {
+  const { node, removeFrom, removeName, addTo, addName } = earlier;
+  const involves = (directory: VirtualDirectory | null, name: string): boolean =>
+    directory !== null &&
+    ((later.removeFrom === directory && later.removeName === name) ||
+      (later.addTo === directory && later.addName === name));
+  if (later.node === node || later.node === removeFrom) return true;
+  if (involves(removeFrom, removeName) || involves(addTo, addName)) return true;
+  // An existing node must not move into a directory that a power loss then makes unreachable.
+  return node.kind === 'directory' && later.removeFrom !== null && later.addTo !== null;
+}
+
+/** Returns the `wanted` changes and all that they depend on, in their original order. */
+function withDependencies(
+  changes: readonly NameChange[],
+  wanted: ReadonlySet<NameChange>,
+  mayBeNeeded: (change: NameChange) => boolean = () => true,
+): NameChange[] {
+  const taken: NameChange[] = [];
+  for (const change of changes.toReversed())
+    if (wanted.has(change) || (mayBeNeeded(change) && taken.some((later) => dependsOn(later, change))))
+      taken.push(change);
+  return taken.reverse();
+}
+
+/**
+ * A disk's directory tree, and the creations, removals and renames that no directory sync has covered yet.
+ */
+export class Namespace {
+  root = new VirtualDirectory();
+  /** The number of name changes so far. */
+  changeCount = 0;
+  private pending: NameChange[] = [];
+  // A cache of path lookups. Cleared whenever a name is removed.
+  private readonly found = new Map<string, VirtualFile>();
+
+  file(path: string): VirtualFile | null {
+    const known = this.found.get(path);
+    if (known !== undefined) return known;
+    const node = this.lookup(path);
+    if (node?.kind !== 'file') return null;
+    this.found.set(path, node);
+    return node;
+  }
+
+  directory(path: string): VirtualDirectory | null {
+    const node = this.lookup(path);
+    return node?.kind === 'directory' ? node : null;
+  }
+
+  private lookup(path: string): Node | null {
+    if (path === '' || path === '.') return this.root;
+    let node: Node | undefined = this.root;
+    for (const part of path.split('/')) {
+      if (node?.kind !== 'directory') return null;
+      node = node.live.get(part);
+    }
+    return node ?? null;
+  }
+
+  private parent(path: string): VirtualDirectory {
+    const slash = path.lastIndexOf('/');
+    const directory = this.directory(slash < 0 ? '' : path.slice(0, slash));
+    assert(directory !== null, `no directory for ${path}`);
+    return directory;
+  }
+
+  add<Added extends Node>(path: string, node: Added): Added {
+    const directory = this.parent(path);
+    directory.live.set(lastPart(path), node);
+    this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: node.kind === 'file' && ++node.links === 1,
+      removeFrom: null,
+      removeName: '',
+      addTo: directory,
+      addName: lastPart(path),
+      node,
+    });
+    return node;
+  }
+
+  rename(from: string, to: string): void {
+    const source = this.parent(from);
+    const target = this.parent(to);
+    const node = source.live.get(lastPart(from));
+    assert(node !== undefined, `rename of ${from}, which does not exist`);
+    source.live.delete(lastPart(from));
+    const replaced = target.live.get(lastPart(to));
+    if (replaced?.kind === 'file') replaced.links--;
+    target.live.set(lastPart(to), node);
+    this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: false,
+      removeFrom: source,
+      removeName: lastPart(from),
+      addTo: target,
+      addName: lastPart(to),
+      node,
+    });
+    this.found.clear();
+  }
+
+  /** Removes a file or an empty directory. Returns the removed node, or null if the path does not exist. */
+  remove(path: string): Node | null {
+    const directory = this.parent(path);
+    const node = directory.live.get(lastPart(path));
+    if (node === undefined) return null;
+    assert(node.kind === 'file' || node.live.size === 0, `remove of ${path}, a directory that is not empty`);
+    directory.live.delete(lastPart(path));
+    if (node.kind === 'file') node.links--;
+    this.pending.push({
+      sequence: this.changeCount++,
+      isNewFile: false,
+      removeFrom: directory,
+      removeName: lastPart(path),
+      addTo: null,
+      addName: '',
+      node,
+    });
+    this.found.clear();
+    return node;
+  }
+
+  names(path: string): string[] {
+    const directory = this.directory(path);
+    return directory === null ? [] : [...directory.live.keys()].sort(compareStrings);
+  }
+
+  /**
+   * Removes and returns the unsynced name changes in a directory, because a sync of that directory will
+   * persist them.
+   */
+  takePending(directory: VirtualDirectory): NameChange[] {
+    const touches = (change: NameChange) => change.removeFrom === directory || change.addTo === directory;
+    const taken = this.pending.filter(touches);
+    this.pending = this.pending.filter((change) => !touches(change));
+    return taken;
+  }
+
+  /**
+   * Removes and returns the unsynced changes that an fsync of `nodes[0]` persists. The other nodes are the
+   * directories above it. The fsync began when `changeCount` was `before`.
+   */
+  takeCovered(nodes: readonly Node[], before: number): NameChange[] {
+    const [target] = nodes;
+    const isCovered = ({ sequence, node, removeFrom, addTo }: NameChange): boolean =>
+      sequence < before && (nodes.includes(node) || removeFrom === target || addTo === target);
+    const taken = new Set(withDependencies(this.pending, new Set(this.pending.filter(isCovered))));
+    this.pending = this.pending.filter((change) => !taken.has(change));
+    return [...taken];
+  }
+
+  /** Marks the changes as unsynced again, because the sync that took them did not persist them. */
+  returnPending(changes: readonly NameChange[]): void {
+    this.pending = [...changes, ...this.pending];
+  }
+
+  harden(changes: readonly NameChange[]): void {
+    for (const { removeFrom, removeName, addTo, addName, node } of changes) {
+      if (removeFrom?.durable.get(removeName) === node) removeFrom.durable.delete(removeName);
+      addTo?.durable.set(addName, node);
+    }
+  }
+
+  hasUnsynced(): boolean {
+    return this.pending.length > 0;
+  }
+
+  /**
+   * Returns every file once: first those reachable through a current or a durable name, and then those
+   * that only an unsynced name change refers to. The order is deterministic.
+   */
+  files(): VirtualFile[] {
+    const seen = new Set<Node>();
+    const files: VirtualFile[] = [];
+    const visit = (directory: VirtualDirectory): void => {
+      for (const names of [directory.live, directory.durable]) {
+        for (const name of [...names.keys()].sort(compareStrings)) {
+          const node = names.get(name) as Node;
+          if (seen.has(node)) continue;
+          seen.add(node);
+          if (node.kind === 'file') files.push(node);
+          else visit(node);
+        }
+      }
+    };
+    visit(this.root);
+    for (const { node } of this.pending) {
+      if (node.kind === 'file' && !seen.has(node)) files.push(node);
+      seen.add(node);
+    }
+    return files;
+  }
+
+  /**
+   * Returns a file's current path, or else the path that a crash would leave it with, or '' if it has
+   * neither.
+   */
+  pathOf(file: VirtualFile): string {
+    const find = (directory: VirtualDirectory, names: 'live' | 'durable', above: string): string => {
+      for (const [name, node] of directory[names]) {
+        if (node === file) return above + name;
+        const below = node.kind === 'directory' ? find(node, names, `${above}${name}/`) : '';
+        if (below !== '') return below;
+      }
+      return '';
+    };
+    const live = find(this.root, 'live', '');
+    return live === '' ? find(this.root, 'durable', '') : live;
+  }
+
+  /**
+   * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and those
+   * that it depends on. It then resets every directory to its durable entries.
+   */
+  crash(keep: (random: Random) => boolean, random: Random): { kept: number; dropped: number } {
+    const drawn = new Set(this.pending.filter(() => keep(random)));
+    // A later change to a new file or to its name has the same result with and without the creation.
+    const kept = withDependencies(this.pending, drawn, ({ isNewFile }) => !isNewFile);
+    for (const file of this.files()) file.links = 0;
+    const dropped = this.pending.length - kept.length;
+    this.harden(kept);
+    this.pending = [];
+    this.found.clear();
+    const reload = (directory: VirtualDirectory): void => {
+      directory.live = new Map(directory.durable);
+      for (const node of directory.live.values()) {
+        if (node.kind === 'directory') reload(node);
+        else node.links++;
+      }
+    };
+    reload(this.root);
+    return { kept: kept.length, dropped };
+  }
+
+  /** Copies the tree. `copyNode` must come from `nodeCopier`. */
+  clone(copyNode: CopyNode): Namespace {
+    const copy = new Namespace();
+    copy.root = copyNode(this.root) as VirtualDirectory;
+    copy.changeCount = this.changeCount;
+    copy.pending = this.pending.map((change) => copyChange(change, copyNode));
+    return copy;
+  }
+}
+
+export type CopyNode = (node: Node) => Node;
+
+/** Returns a function that deep-copies nodes. A node with several names is copied only once. */
+export function nodeCopier(): CopyNode {
+  const copies = new Map<Node, Node>();
+  const copyNode = (node: Node): Node => {
+    const known = copies.get(node);
+    if (known !== undefined) return known;
+    const copy = node.kind === 'file' ? node.clone() : new VirtualDirectory();
+    copies.set(node, copy);
+    if (node.kind === 'directory' && copy.kind === 'directory') {
+      for (const [name, child] of node.live) copy.live.set(name, copyNode(child));
+      for (const [name, child] of node.durable) copy.durable.set(name, copyNode(child));
+    }
+    return copy;
+  };
+  return copyNode;
+}
+
+export function copyChange(change: NameChange, copyNode: CopyNode): NameChange {
+  const { removeFrom, addTo } = change;
+  return {
+    ...change,
+    removeFrom: removeFrom === null ? null : (copyNode(removeFrom) as VirtualDirectory),
+    addTo: addTo === null ? null : (copyNode(addTo) as VirtualDirectory),
+    node: copyNode(change.node),
+  };
+}
+
+function lastPart(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1);
+}
