@@ -25,8 +25,23 @@ import {
 } from '../../../core/ports.ts';
 import type { RandomStream } from '../random.ts';
 import { type CrashMode, defaultDiskLatency, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
-import { type Ranges, rangesBytes, rangesTouch, type SectorCounts, touchedSectors, VirtualFile } from './files.ts';
-import { copyChange, type CopyNode, type NameChange, Namespace, type Node, nodeCopier, VirtualDirectory } from './names.ts';
+import {
+  type Ranges,
+  rangesBytes,
+  rangesTouch,
+  type SectorCounts,
+  touchedSectors,
+  VirtualFile,
+} from './files.ts';
+import {
+  copyChange,
+  type CopyNode,
+  type NameChange,
+  Namespace,
+  type Node,
+  nodeCopier,
+  VirtualDirectory,
+} from './names.ts';
 
 /** What a virtual disk needs from the world: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
