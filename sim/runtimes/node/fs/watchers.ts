@@ -1,12 +1,12 @@
 /**
- * The native handles beneath `fs.watch` (inotify) and `fs.watchFile` (polling with `stat`). Node's own classes
- * sit on top of them, including its recursive watcher for Linux.
+ * The native handles beneath `fs.watch` (inotify) and `fs.watchFile` (polling with `stat`). Node's own
+ * classes sit on top of them, including its recursive watcher for Linux.
  */
 import { constants } from 'node:os';
 import timers from 'node:timers';
 import { type ActiveHandle, current } from '../process.ts';
-import type { NativePath } from './errors.ts';
-import { encodeName, FileCalls, packFields, statFields } from './requests.ts';
+import { encodeName, type NativePath } from './errors.ts';
+import { FileCalls, packFields, statFields } from './requests.ts';
 
 /** The handle of `fs.watch`. */
 export class FSEvent {
