@@ -2,16 +2,17 @@
  * What `require` returns for Node's built-in modules. By default that is the worker thread's own instance,
  * which all processes share. `defineBuiltin` gives each process its own exports instead.
  */
-import asyncHooks from 'node:async_hooks';
-import { webcrypto } from 'node:crypto';
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { createRequire } from 'node:module';
-import { parseArgs } from 'node:util';
+import type * as Crypto from 'node:crypto';
+import type * as Util from 'node:util';
+import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
+import { requireInternal } from './internals.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from './process.ts';
+import { isolateSetting, reach } from './isolation.ts';
+import { type Callback, type NodeProcess, notSimulatedStub } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
+const overriders = new Map<string, ((process: NodeProcess, real: object) => object)[]>();
 const builtinsOf = () => new Map<string, object>();
 
 /** Makes `require(name)` return what `make` creates, once for each process. `name` has no `node:` prefix. */
@@ -19,20 +20,93 @@ export function defineBuiltin(name: string, make: (process: NodeProcess) => obje
   factories.set(name, make);
 }
 
+/** Gives each process a copy of a module's exports, in which what `make` returns replaces some of them. */
+export function overrideBuiltin(name: string, make: (process: NodeProcess, real: object) => object): void {
+  overriders.set(name, [...(overriders.get(name) ?? []), make]);
+}
+
+/** Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread. */
+export function isBuiltin(specifier: string): boolean {
+  return isPublicOrInternal(specifier) && !/^(?:node:)?internal\//.test(specifier);
+}
+
 /** Returns a built-in module as this process sees it. */
 export function builtinOf(process: NodeProcess, specifier: string): object {
   const name = specifier.replace(/^node:/, '');
   const builtins = process.own(builtinsOf);
-  if (!builtins.has(name)) builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
+  if (!builtins.has(name)) {
+    // A process's own exports may still contain shared classes.
+    if (name in companions || name in settings) reachBuiltin(process, name);
+    builtins.set(name, factories.get(name)?.(process) ?? sharedBuiltin(process, name));
+  }
   return builtins.get(name) as object;
 }
 
+/** The modules whose objects a program gets through another module, such as a request's socket. */
+const companions: Readonly<Record<string, readonly string[]>> = {
+  http: ['net'],
+  https: ['http', 'tls'],
+  http2: ['tls'],
+  tls: ['net'],
+  net: ['stream'],
+  zlib: ['stream'],
+  stream: ['events'],
+  'dns/promises': ['dns'],
+  'assert/strict': ['assert'],
+};
+
+/** The shared objects of a module that no data property of its exports leads to. */
+const hiddenRoots: Readonly<Record<string, (real: never) => unknown[]>> = {
+  util: ({ inspect }: typeof Util) => [inspect.defaultOptions],
+  crypto: ({ webcrypto, subtle }: typeof Crypto) => [webcrypto, subtle],
+  dns: ({ promises }: { readonly promises: object }) => [promises],
+  stream: ({ promises }: { readonly promises: object }) => [promises],
+  http2: () => [requireInternal('internal/http2/core')],
+};
+
+/** A getter and a setter for state that a module keeps in a variable. */
+type Setting = readonly [get: () => unknown, set: (value: unknown) => unknown];
+
+function accessor(holder: object, name: string): Setting {
+  const { get, set } = Object.getOwnPropertyDescriptor(holder, name) as { get: Callback; set: Callback };
+  return [get.bind(holder), set.bind(holder)];
+}
+
+function methods(holder: object, name: string, ...args: unknown[]): Setting {
+  const [get, set] = ['get', 'set'].map((verb) =>
+    (Reflect.get(holder, verb + name) as Callback).bind(holder, ...args),
+  );
+  return [get as Callback, set as Callback];
+}
+
+const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
+  events: (real) => [accessor(real, 'defaultMaxListeners'), accessor(real, 'captureRejections')],
+  stream: (real) => [true, false].map((isObjectMode) => methods(real, 'DefaultHighWaterMark', isObjectMode)),
+  net: (real) => ['', 'AttemptTimeout'].map((suffix) => methods(real, `DefaultAutoSelectFamily${suffix}`)),
+  dns: (real) => [methods(real, 'DefaultResultOrder')],
+};
+
+const reachedOf = () => new Set<string>();
+
+/** Returns the thread's instance of a module, and keeps this process's changes to it private. */
+export function reachBuiltin(process: NodeProcess, name: string): object {
+  const load = (): object => requireReal(`node:${name}`);
+  if (process.own(reachedOf).has(name)) return load();
+  process.own(reachedOf).add(name);
+  reach(process, name, () => [load(), ...(hiddenRoots[name]?.(load() as never) ?? [])]);
+  for (const [get, set] of settings[name]?.(load()) ?? []) isolateSetting(process, get, set);
+  for (const each of companions[name] ?? []) reachBuiltin(process, each);
+  return load();
+}
+
 function sharedBuiltin(process: NodeProcess, name: string): object {
-  const real: object = requireReal(`node:${name}`);
-  if (typeof real === 'function') return real;
+  const real = reachBuiltin(process, name);
+  const overrides = overridesFor(name, real);
+  for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
+  if (Object.keys(overrides).length === 0) return real;
   const members = {
     ...Object.getOwnPropertyDescriptors(real),
-    ...Object.getOwnPropertyDescriptors(overridesFor(name, real, process)),
+    ...Object.getOwnPropertyDescriptors(overrides),
   };
   return Object.create(Object.getPrototypeOf(real), members);
 }
@@ -40,7 +114,7 @@ function sharedBuiltin(process: NodeProcess, name: string): object {
 const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
 
 /** Returns the exports that replace the real ones in a program's copy of a built-in module. */
-function overridesFor(name: string, real: object, process: NodeProcess): object {
+function overridesFor(name: string, real: object): object {
   const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
     Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
   switch (name) {
@@ -56,52 +130,7 @@ function overridesFor(name: string, real: object, process: NodeProcess): object 
         parentPort: null,
         workerData: null,
       };
-    case 'dgram':
-      return refused(msg('node/advice-tcp', 'use TCP'));
-    case 'sqlite':
-      return refused(msg('node/advice-real-disk', 'it would write to the real disk'), ['DatabaseSync']);
-    case 'tty':
-      return { isatty: () => false };
-    case 'crypto':
-      return { getRandomValues: webcrypto.getRandomValues.bind(webcrypto) };
-    case 'util':
-      return {
-        parseArgs: (config: object) => parseArgs({ args: process.api.argv?.slice(2), ...config }),
-      };
-    case 'async_hooks':
-      return { AsyncLocalStorage: ProcessLocalStorage };
-    case 'diagnostics_channel':
-      return { subscribe: subscribePerProcess, unsubscribe: unsubscribePerProcess };
     default:
       return {};
-  }
-}
-
-/** Subscribes to a diagnostics channel for this process only, until the process ends. */
-function subscribePerProcess(name: string, listener: Callback): void {
-  const process = current();
-  const own: Callback = (...args) => currentOrNone() === process && listener(...args);
-  subscribe(name, own);
-  process.own(subscriptions).push({ name, listener, own });
-  process.cleanups.add(() => unsubscribe(name, own));
-}
-
-const subscriptions = (): { name: string; listener: Callback; own: Callback }[] => [];
-
-function unsubscribePerProcess(name: string, listener: Callback): boolean {
-  return current()
-    .own(subscriptions)
-    .some((each) => each.name === name && each.listener === listener && unsubscribe(name, each.own));
-}
-
-/**
- * An `AsyncLocalStorage` that disables itself when its simulated process ends. Otherwise Node would keep
- * propagating its context to every Promise of later runs.
- */
-class ProcessLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
-  constructor(...args: []) {
-    super(...args);
-    current().keepsContext = true;
-    current().cleanups.add(() => this.disable());
   }
 }

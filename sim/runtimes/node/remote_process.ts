@@ -34,19 +34,15 @@ export class RemoteProcess implements WorldCalls {
    * make.
    */
   start(executable: Executable, calls: object): void {
-    const {
-      name,
-      random,
-      machine: { number: machine, incarnation },
-      world: { recorder },
-    } = this.host;
+    const { name, pid, machine } = this.host;
+    const { recorder } = this.host.world;
     this.calls = calls;
     this.turn('start', {
       session: this.session.id,
       name,
-      machine,
-      incarnation,
-      randomPath: `${random.path}/${incarnation}`,
+      machine: machine.number,
+      pid,
+      randomPath: this.host.forkRandom().path,
       executable,
       capture:
         recorder === null

@@ -84,7 +84,7 @@ export interface HttpStubOptions<State = undefined> {
   ): StubResponse | void;
   /** The faults that the default nemesis may inject, in its `service` family (default: none). */
   readonly faults?: readonly StubFault[];
-  /** The ports to listen on (default 80 and 443). Each accepts both `http:` and `https:`. */
+  /** The ports to listen on (default 80 and 443). All but 80 accept both `http:` and `https:`. */
   readonly ports?: readonly number[];
 }
 
@@ -166,15 +166,13 @@ export function httpStub<State = undefined>(
       const stub = new Stub(name, number, options);
       const start = (host: ProcessHost): object => {
         for (const port of ports)
-          host.tcp.listen(
-            port,
-            (socket) => serveConnection(socket, stub.exchangeWith(host, socket.remote.machine)),
-            { protocols: ['http/1.1'] },
+          host.tcp.listen(port, (socket) =>
+            serveConnection(socket, stub.exchangeWith(host, socket.remote.machine)),
           );
         return {};
       };
       // Boot now, so that the order of `machines` does not matter to a program that calls the stub at once.
-      for (const machine of spawn({ name: 'httpStub', start })) machine.scheduleBoot(0);
+      for (const { machine } of spawn({ name: 'httpStub', start })) machine.scheduleBoot(0);
       return {
         get state() {
           return { requests: [...stub.requests], state: stub.state };
