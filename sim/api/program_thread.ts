@@ -13,6 +13,8 @@ installDates(globalThis);
 installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();
+const { installFs } = await import('../runtimes/node/fs/module.ts');
+installFs();
 const { serveTurns } = await import('../runtimes/node/thread.ts');
 const { startRedis } = await import('../services/redis/server.ts');
 const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');

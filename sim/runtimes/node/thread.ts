@@ -12,7 +12,6 @@ import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
 import { installHostAccess } from './host_access.ts';
 import { installInstrumentation } from './instrumentation.ts';
-import { installFs } from './fs/module.ts';
 import { installProcessObject, signal } from './process_object.ts';
 import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
@@ -134,7 +133,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   });
   installDeterministicApis();
   installProcessObject();
-  installFs();
   installCalls(extensions.describeGrpc);
   channel.served = createCalls(channel, extensions);
   installInstrumentation();

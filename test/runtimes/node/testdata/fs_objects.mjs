@@ -86,8 +86,8 @@ await once(server, 'listening');
 const session = http2.connect(`http://localhost:${server.address().port}`);
 for (const path of ['/one/link', '/none', '/one', '/fd']) {
   const request = session.request({ ':path': path });
-  const [headers] = await once(request, 'response');
-  print(headers[':status'], headers['content-length'], await text(request));
+  const [[headers], body] = await Promise.all([once(request, 'response'), text(request)]);
+  print(headers[':status'], headers['content-length'], body);
 }
 session.close();
 server.close();
