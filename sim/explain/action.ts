@@ -3,6 +3,7 @@
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
  */
 import { printable } from '../../core/base/bytes.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { renderField, type StructuredMessage } from '../base/message.ts';
 import type { Moment, Recorder } from '../run/recorder.ts';
 import type { Run } from '../run/run.ts';
@@ -106,14 +107,27 @@ export function outcomeOf(action: Action, endNs = Infinity): string {
 
 /** Equal for actions that differ only in numbers and ids, such as the repetitions of a loop. */
 export function shapeOf(action: Action): string {
-  return `${action.lane} ${`${textOf(action)} ${outcomeOf(action)}`.replaceAll(/[\da-f-]*\d[\da-f-]*/g, '#')}`;
+  return `${action.lane} ${withoutNumbers(`${textOf(action)} ${outcomeOf(action)}`)}`;
+}
+
+/** Replaces the numbers and hexadecimal ids in a text. */
+export function withoutNumbers(text: string): string {
+  return text.replaceAll(/[\da-f-]+/g, (word) => (/\d/.test(word) ? '#' : word));
+}
+
+/** A message that takes longer than this was held up by something. */
+export const slowNs = 100 * nsPerMs;
+
+/** Whether a message arrived late, or not at all. */
+export function isSlow(sent: Moment, arrival: Moment | undefined): boolean {
+  return arrival === undefined || arrival.atNs - sent.atNs >= slowNs;
 }
 
 /** Whether something went wrong with the action: a message was dropped or held up, or a write was lost. */
 export function isHit(action: Action): boolean {
   if (action.kind !== 'message') return action.isHit === true;
   const legs = action.response === undefined ? [action.request] : [action.request, action.response];
-  return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || !leg.arrival);
+  return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival));
 }
 
 /** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */

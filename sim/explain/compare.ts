@@ -7,9 +7,10 @@
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow, Step } from '../trace/explanation.ts';
-import { abridge, type Action, identityOf, isHit, outcomeOf, textOf } from './action.ts';
+import { abridge, type Action, identityOf, isHit, outcomeOf, textOf, withoutNumbers } from './action.ts';
 import type { RunActions } from './run_actions.ts';
 import type { PlacedStep } from './steps.ts';
+import type { Selection } from './select.ts';
 
 /** The first actions of one program that differ. One of the two may be absent. */
 export interface Difference {
@@ -86,6 +87,9 @@ export function describeDifference(
       machine,
       failing: phrase(failing),
     });
+  // A call that got no connection has only the caller's description, which cannot be compared.
+  if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
+    return msg('explain/unsent', '{machine} gets no connection for: {failing}', { machine, failing: phrase(failing) });
   if (identityOf(failing) !== identityOf(passing))
     return msg('explain/other-action', '{machine} goes on with "{failing}" instead of "{passing}"', {
       machine,
@@ -105,31 +109,45 @@ export function describeDifference(
 }
 
 /**
- * Returns the passing run's actions to show: the counterpart of each selected action, which is the same
- * occurrence of the same action, and the one at the first difference.
+ * Returns the passing run's actions to show. Up to the first difference, and for what a fault hit, these are the
+ * same occurrences of the same actions. Evidence that has no such counterpart gets the next action of its kind,
+ * such as the next line of the same topic, with its cause.
  */
 export function counterparts(
-  selected: readonly Action[],
+  { actions, evidence }: Selection,
   failing: RunActions,
   passing: RunActions,
   difference: Difference | undefined,
 ): Action[] {
   const [ours, theirs] = [groupBy(failing.all, identityOf), groupBy(passing.all, identityOf)];
-  const found = selected.flatMap(
-    (action) => theirs.get(identityOf(action))?.[ours.get(identityOf(action))?.indexOf(action) ?? -1] ?? [],
-  );
-  return [...new Set([...found, ...(difference?.passing === undefined ? [] : [difference.passing])])];
+  const found = new Set(difference?.passing && [difference.passing]);
+  const sameUntilNs = (difference?.failing ?? difference?.passing)?.atNs ?? Infinity;
+  let lastOrder = -1;
+  for (const action of actions) {
+    if (action.atNs > sameUntilNs && !evidence.has(action) && !isHit(action)) continue;
+    const same = theirs.get(identityOf(action))?.[ours.get(identityOf(action))?.indexOf(action) ?? -1];
+    const shape = withoutNumbers(textOf(action));
+    const similar =
+      same === undefined && evidence.has(action)
+        ? passing.all.find((each) => each.order > lastOrder && each.atNs >= sameUntilNs && withoutNumbers(textOf(each)) === shape)
+        : undefined;
+    const cause = similar && passing.parentOf(similar);
+    for (const each of [same, cause?.kind === 'message' ? cause : undefined, similar]) if (each !== undefined) found.add(each);
+    lastOrder = Math.max(lastOrder, (same ?? similar)?.order ?? -1);
+  }
+  return [...found];
 }
 
 function keyOfStep({ step, action }: PlacedStep): string {
   if (action?.kind === 'file') return identityOf(action);
+  if (step.kind === 'log') return withoutNumbers(step.label.message);
   const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
   return `${step.kind} ${place} ${step.label.message}`;
 }
 
 function outcomeOfStep(step: Step): string {
   const { fate, reply } = step.kind === 'message' ? step : { fate: undefined, reply: undefined };
-  return [step.label.message, fate?.status, reply?.label.message, reply?.fate.status].join(' ');
+  return ['column' in step && step.column, step.label.message, fate?.status, reply?.label.message, reply?.fate.status].join(' ');
 }
 
 /** Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time. */

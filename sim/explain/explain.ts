@@ -3,7 +3,7 @@
  *
  *     1 replay     with a recorder: source lines, headers, bodies and the services' events
  *     up to 3      each without one suspected fault, until one passes
- *     up to 8      with that fault at other times
+ *     up to 6      with that fault at other times
  *
  * A long run gets fewer of the optional replays. The budget counts trace events and not wall time, so the same
  * run always gets the same explanation.
@@ -34,12 +34,12 @@ export interface ExplainOptions extends Pick<Explanation, 'shrunk'> {
   readonly test?: string;
   /** Returns the text of a source file, or undefined (default: no excerpts). */
   readonly readSource?: (file: SourceFile) => string | undefined;
-  /** The most replays besides the first (default: up to 11, fewer for a long run). */
+  /** The most replays besides the first (default: up to 9, fewer for a long run). */
   readonly replays?: number;
 }
 
 const removalsMax = 3;
-const movesMax = 8;
+const movesMax = 6;
 /** The total of trace events that the optional replays may produce. */
 const replayEventsMax = 200_000;
 const excerptRadius = 3;
@@ -73,7 +73,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
     : draft;
-  const theirs = passing ? counterparts(selection.actions, run, passing.run, passing.difference) : [];
+  const theirs = passing ? counterparts(selection, run, passing.run, passing.difference) : [];
   const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
   const lanes = [
     ...[...selection.actions, ...theirs].flatMap(lanesOf),

@@ -8,7 +8,6 @@
  * A message has arrived once the receiving process has been given its last byte.
  */
 import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
-import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
@@ -20,7 +19,7 @@ import {
   abridge,
   type Action,
   type Capture,
-  isText,
+  isSlow, isText, slowNs,
   type Leg,
   type MessageAction,
   momentOf,
@@ -31,8 +30,6 @@ const bodyLengthMax = 2048;
 const headersMax = 50;
 const requestLabelMax = 72;
 const responseLabelMax = 48;
-/** A message that takes longer than this is checked for something that held it up. */
-const slowNs = 100 * nsPerMs;
 
 /** Returns all messages of a run, in no particular order. */
 export function messagesOf(capture: Capture): Action[] {
@@ -83,7 +80,7 @@ class Obstacles {
     arrival: Moment | undefined,
     earlier: Moment | undefined,
   ) {
-    if (arrival !== undefined && arrival.atNs - sent.atNs < slowNs) return undefined;
+    if (!isSlow(sent, arrival)) return undefined;
     const { trace } = this.capture;
     const drop = this.drops.get(`${from} ${to}`)?.find((event) => {
       const send = trace.causes[event] as number;
@@ -96,7 +93,7 @@ class Obstacles {
 
   /** Finds a pause or an end of the receiving process while a message was on its way. */
   atReceiver(lane: number, sent: Moment, arrival: Moment | undefined): StructuredMessage | undefined {
-    if (arrival !== undefined && arrival.atNs - sent.atNs < slowNs) return undefined;
+    if (!isSlow(sent, arrival)) return undefined;
     const { trace, world } = this.capture;
     const last = this.interruptions
       .get(lane)
@@ -325,6 +322,9 @@ function unsent({ trace }: Capture): (call: RecordedCall) => MessageAction[] {
   return (call) => {
     const { atNs, order, cause, lane, event, source, facts } = call;
     if (facts.description === undefined) return [];
+    const failure = failureOf(call);
+    // It had a connection, but in a protocol that could not be decoded.
+    if (failure === undefined && call.ended !== undefined) return [];
     const request = {
       atNs,
       order,
@@ -334,7 +334,6 @@ function unsent({ trace }: Capture): (call: RecordedCall) => MessageAction[] {
     };
     const events = [event < 0 ? Math.floor(order) : event];
     const operation = event >= 0 && { operation: trace.arg(event, 0) };
-    const failure = failureOf(call);
     return [
       { kind: 'message', atNs, order, cause, lane, to: lane, events, source, request, failure, ...operation },
     ];

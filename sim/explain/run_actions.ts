@@ -52,7 +52,7 @@ export class RunActions {
       ...logActions(capture),
       ...fileActions(capture, internal),
       ...processActions(capture),
-      ...serviceActions(capture),
+      ...serviceActions(capture, internal),
     ]
       .filter(isShown)
       .sort((a, b) => a.order - b.order);
@@ -185,18 +185,17 @@ function processActions(capture: Capture): LocalAction[] {
   ];
 }
 
-function serviceActions(capture: Capture): LocalAction[] {
+function serviceActions(capture: Capture, collapsed: ReadonlySet<number>): LocalAction[] {
   const { trace, recorder, world } = capture;
   const elections = eventsOfKind(trace, 'role').filter(
     (event) => roleNames[trace.arg(event, 0)] === 'leader',
   );
   return [
     ...elections.map((event) => {
-      const [machine, term] = [world.nameOf(trace.lanes[event] as number), trace.arg(event, 1)];
-      const label =
-        term === 0
-          ? msg('explain/leads', '{machine} becomes the leader', { machine })
-          : msg('explain/leads-term', '{machine} becomes the leader of term {term}', { machine, term });
+      const [lane, term] = [trace.lanes[event] as number, trace.arg(event, 1)];
+      const what =
+        term === 0 ? msg('explain/leads', 'becomes the leader') : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
+      const label = collapsed.has(lane) ? msg('explain/on-machine', '{machine} {what}', { machine: world.nameOf(lane), what }) : what;
       return localAction(capture, 'service', event, label);
     }),
     ...recorder.serviceEvents.map((each) => ({

@@ -6,7 +6,7 @@
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ExplanationColumn, MessageFate, SourceExcerpt, Step } from '../trace/explanation.ts';
 import type { SourceLine } from '../trace/violation.ts';
-import { abridge, type Action, type Capture, type Leg, type MessageAction } from './action.ts';
+import { abridge, type Action, type Capture, isSlow, type Leg, type MessageAction } from './action.ts';
 import type { Episode } from './faults.ts';
 import { rowsMax } from './select.ts';
 
@@ -59,7 +59,8 @@ export interface Layout {
 }
 
 /** States what became of a message by `endNs`. */
-export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): MessageFate {
+export function fateOf(leg: Leg, endNs: number): MessageFate {
+  const { arrival, obstacle, framing } = leg;
   if (arrival === undefined) {
     const note =
       obstacle === undefined
@@ -70,6 +71,8 @@ export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): Mess
   const arrivedNs = arrival.atNs;
   // Milliseconds are precise enough for a delay, and much easier to read.
   const atNs = Math.round(arrivedNs / 1e6) * 1e6;
+  if (obstacle === undefined && isSlow(leg, arrival))
+    return { status: 'delayed', arrivedNs, note: msg('explain/slow', 'arrives only at {atNs}', { atNs }) };
   if (obstacle === undefined) return { status: 'delivered', arrivedNs, ...(framing && { note: framing }) };
   if (arrivedNs <= endNs)
     return {
@@ -84,7 +87,7 @@ export function fateOf({ arrival, obstacle, framing }: Leg, endNs: number): Mess
               framing,
             }),
     };
-  const note = msg('explain/too-late', 'does not arrive before the violation ({obstacle})', { obstacle });
+  const note = msg('explain/too-late', 'does not arrive in time ({obstacle})', { obstacle });
   return { status: 'lost', arrivedNs, note };
 }
 
@@ -132,7 +135,7 @@ function localStep(layout: Layout, action: Action): PlacedStep {
   if (action.kind === 'message') {
     const outcome = action.failure?.text ?? action.response?.label;
     const call = action.request.label;
-    const label = outcome === undefined ? verbatim(call) : outcomeLabel(call, outcome);
+    const label = outcome === undefined ? msg('explain/calls', 'starts the call {call}', { call }) : outcomeLabel(call, outcome);
     return { order, action, step: { kind: 'operation', ...base, label } };
   }
   const { kind, text, fields } = action;

@@ -1,9 +1,9 @@
 /**
  * Finds the window in which a fault causes a failure, by replaying the run with the fault moved in time. In each
- * direction it searches a ladder of offsets by bisection, so that four replays tell 1 ms from 4 s:
+ * direction it searches a ladder of offsets by bisection, so that three replays tell 1 ms from 3 s:
  *
- *     offset     1   2   4   8  ...  128  256  512  1024  2048  4096 ms
- *     tried                           x         o               o          x fails, o does not
+ *     offset     1   20   100   250   500   1000   3000 ms
+ *     tried                      x     o      o               x fails, o does not
  *
  * A failure need not be monotonic in time, least of all in a program that loops. So the result lists its trials,
  * and claims nothing about the times between them.
@@ -13,7 +13,7 @@ import { msg } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { FaultWindow } from '../trace/explanation.ts';
 
-const offsetsMs = [1, 4, 16, 32, 64, 128, 256, 384, 512, 768, 1024, 1536, 2048, 3072, 4096];
+const offsetsMs = [1, 20, 100, 250, 500, 1000, 3000];
 
 /** Replays the run with the fault at another time. Returns null if the fault was not injected then. */
 export type Trial = (atNs: number) => boolean | null;

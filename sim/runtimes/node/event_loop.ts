@@ -57,6 +57,7 @@ interface InternalTimers {
 const asyncHooks = requireInternal('internal/async_hooks') as {
   executionAsyncId(): number;
   hasAsyncIdStack(): boolean;
+  emitBefore(id: number, ...rest: unknown[]): void;
   emitAfter(id: number): void;
 };
 /** Runs the pending ticks and Promises, as Node does between two callbacks of a phase. */
@@ -83,6 +84,8 @@ export class EventLoop implements ActiveHandle {
   private wakeUp: { readonly callback: CallbackId; readonly dueMs: number } | null = null;
   private isCheckPosted = false;
   private isStarting = true;
+  /** Whether the timers that are set now have the same cause as the last one. */
+  private isCauseKept = false;
   /** Whether the check phase ran last in this turn. `isAfterCheck` says the same of the previous turn. */
   private ranCheck = true;
   private isAfterCheck = true;
@@ -90,14 +93,34 @@ export class EventLoop implements ActiveHandle {
   constructor(process: NodeProcess) {
     this.process = process;
     this.random = process.random.fork('lateness');
-    let lastId = firstTimerId;
-    this.modules.set('internal/async_hooks', { ...asyncHooks, newAsyncId: () => ++lastId });
+    this.modules.set('internal/async_hooks', { ...asyncHooks, ...this.causalHooks() });
     this.internal = this.load('internal/timers') as InternalTimers;
     this.timers = this.load('timers') as typeof timers;
     this.phases = this.internal.getTimerCallbacks(() => {
       runTicks();
       if (process.isOver) throw new Exit();
     });
+  }
+
+  /**
+   * Node numbers each timer, and announces the number before each callback. That lets the trace give a callback
+   * the cause of the code that set its timer, although all timers share one wake-up call.
+   */
+  private causalHooks() {
+    const { send } = this.process.system;
+    let lastId = firstTimerId;
+    return {
+      newAsyncId: (): number => {
+        if (!this.isCauseKept) send.keepCause(lastId + 1);
+        this.isCauseKept = true;
+        return ++lastId;
+      },
+      emitBefore: (id: number, ...rest: unknown[]): void => {
+        send.restoreCause(id);
+        this.isCauseKept = false;
+        asyncHooks.emitBefore(id, ...rest);
+      },
+    };
   }
 
   /** This process's instance of `node:timers/promises`. */
@@ -169,6 +192,7 @@ export class EventLoop implements ActiveHandle {
       );
     }
     this.isStarting = false;
+    this.isCauseKept = false;
     this.scheduleWakeUp();
   }
 

@@ -110,7 +110,23 @@ export function startBuiltIn(
 function timerCalls(process: RemoteProcess) {
   const { host } = process;
   const armed = new Set<CallbackId>();
+  const causes: { readonly firstTimer: number; readonly cause: number }[] = [];
   return {
+    /** Remembers the current cause for the timers with this id and the following ones. */
+    keepCause(firstTimer: number): void {
+      const { cause } = host.machine;
+      if (cause !== causes.at(-1)?.cause) causes.push({ firstTimer, cause });
+    },
+    /** Gives what the process does next the cause that was kept for this timer. */
+    restoreCause(timer: number): void {
+      let [low, high] = [0, causes.length];
+      while (high - low > 1) {
+        const middle = (low + high) >> 1;
+        if ((causes[middle]?.firstTimer ?? 0) <= timer) low = middle;
+        else high = middle;
+      }
+      host.machine.cause = causes[low]?.cause ?? -1;
+    },
     post: (callback: CallbackId, delayNs: number): void => host.post(() => process.invoke(callback), delayNs),
     setTimer(callback: CallbackId, delayNs: number): void {
       armed.add(callback);
