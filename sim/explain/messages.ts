@@ -375,7 +375,7 @@ function datagrams({ trace, recorder }: Capture, obstacles: Obstacles): MessageA
 
 /** Shortens the output of `dataText`: `{"key": "x", "type": "put"}` becomes `put {key: "x"}`. */
 function compact(text: string): string {
-  const tag = /(?<=^\{(?:[^{[]*, )?)"(?:type|kind|op)": "([\w-]+)"(?:, )?/.exec(text);
+  const tag = /(?<=^\{(?:[^{[]*, )?)"(?:type|kind|op|f)": "([\w-]+)"(?:, )?/.exec(text);
   const rest = (tag === null ? text : text.replace(tag[0], '')).replace(/, \}$/, '}');
   const plain = rest.replaceAll(/"([A-Za-z_]\w*)": /g, '$1: ');
   return tag === null ? plain : `${tag[1]} ${plain === '{}' ? '' : plain}`;

@@ -316,7 +316,7 @@ class Selector {
   /** Whether a running program falls silent after this action, although it goes on in the passing run. */
   private isSilentSince(last: Action): boolean {
     const { lane, atNs } = last;
-    const sinceNs = atNs + (this.endNs - atNs) / 2;
+    const sinceNs = Math.max(atNs, this.input.passing?.episode.atNs ?? 0);
     const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
     const hasResponded = this.actions.some(
       (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,

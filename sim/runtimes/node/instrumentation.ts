@@ -78,19 +78,24 @@ function installAsyncHooks(): void {
       }
     },
   }));
-  for (const name of Object.keys(v8.promiseHooks))
-    replace(v8.promiseHooks, name, (add) => (hooks: Callback | Record<string, Callback>) => {
-      const process = current();
-      const stop = add(
-        typeof hooks === 'function'
-          ? onlyIn(process, hooks)
-          : Object.fromEntries(
-              Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)]),
-            ),
-      ) as () => void;
-      process.cleanups.add(stop);
-      return stop;
-    });
+  // Node's own async hooks use the shared `v8.promiseHooks` for all processes, so it must stay as it is.
+  overrideBuiltin('v8', (process) => ({
+    promiseHooks: Object.fromEntries(
+      Object.entries(v8.promiseHooks).map(([name, add]) => [name, ownPromiseHook(process, add as Callback)]),
+    ),
+  }));
+}
+
+function ownPromiseHook(process: NodeProcess, add: Callback) {
+  return (hooks: Callback | Record<string, Callback>): (() => void) => {
+    const stop = add(
+      typeof hooks === 'function'
+        ? onlyIn(process, hooks)
+        : Object.fromEntries(Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)])),
+    ) as () => void;
+    process.cleanups.add(stop);
+    return stop;
+  };
 }
 
 const subscriptionsOf = (): { channel: object; key: unknown; remove: () => void }[] => [];

@@ -1,0 +1,135 @@
+/** Explanations of callback programs, and the parts of an explanation that need no run. */
+import { describe, expect, it } from 'vitest';
+import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { registerModel } from '../../sim/api/checkers.ts';
+import { decodeConnection } from '../../sim/explain/wire.ts';
+import { findWindow } from '../../sim/explain/window.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { Service } from '../../sim/run/service.ts';
+import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts';
+import { Kind } from '../../sim/trace/kinds.ts';
+import { redactRun } from '../../sim/trace/redact.ts';
+import { eventsOfKind } from '../../sim/trace/trace.ts';
+import { explain, outline } from './support.ts';
+
+/** A register that responds to a write before its copy has reached the other machine. */
+function register(machine: Machine) {
+  let value: unknown = null;
+  return {
+    onMessage: (message: unknown) => void (value = (message as { value: unknown }).value),
+    onRequest(request: unknown, respond: (response: unknown) => void) {
+      const { f, value: written } = request as { f: string; value: unknown };
+      if (f === 'read') return respond(value);
+      value = written;
+      machine.after(5, () => machine.send(2, { type: 'copy', value }));
+      return respond('ok');
+    },
+  };
+}
+
+const staleRead = {
+  scenario: completeScenario(
+    {
+      machines: { store: callback(register, { count: 2 }) },
+      clients: 1,
+      durationMs: 1000,
+      model: registerModel(),
+      *workload(client: Client) {
+        yield* client.sleep(200);
+        yield* client.request(1, { f: 'write', value: 7 });
+        yield* client.sleep(100);
+        yield* client.request(2, { f: 'read' });
+      },
+    },
+    'register.ts',
+  ),
+  faultSchedule: [{ atNs: 100e6, kind: 'partition' as const, from: [1], to: [2] }],
+};
+
+it('explains a linearizability violation with the message that was lost', () => {
+  const { explanation } = explain(staleRead);
+  expect(outline(explanation)).toEqual([
+    'fault',
+    'c1 > store-1 delivered: write {value: 7} => "ok"',
+    'store-1 > store-2 lost: copy {value: 7}',
+    'c1 > store-2 delivered: read => null',
+    'violation',
+  ]);
+  expect(explanation.steps[2]).toMatchObject({ source: { file: expect.stringContaining('callback.test') } });
+  expect(explanation.passing?.firstDifference?.label.fields).toMatchObject({ machine: 'c1', call: 'read' });
+});
+
+it("gives a timer's callback the cause of the code that set it", () => {
+  const { trace } = runScenario({ ...staleRead, seed: '1' });
+  const [copy = -1] = eventsOfKind(trace, 'send');
+  expect(trace.kinds[trace.causes[copy] ?? -1]).toBe(Kind.requestDeliver);
+});
+
+it("shows a service's own events in one column, without changing the digest", () => {
+  const locks = (reports: boolean): Service => ({
+    kind: 'locks',
+    members: 2,
+    collapsed: true,
+    create({ world, spawn, members }) {
+      spawn({ name: 'idle', start: () => ({}) });
+      world.after(100e6, () => reports && world.addServiceEvent(members[1] ?? 0, 'lock 7 expired'));
+      return {};
+    },
+  });
+  const request = (reports: boolean) => ({
+    scenario: completeScenario({ machines: { locks: locks(reports) }, nemesis: { faults: [] }, durationMs: 1000, check: () => false }, 'locks.ts'),
+    seed: '1',
+  });
+  const { explanation, info } = explain(request(true));
+  expect(outline(explanation)).toEqual(['locks: lock 7 expired', 'violation']);
+  expect(info.digest).toBe(runScenario(request(false)).info.digest);
+});
+
+it('finds the window of a fault with a bounded number of trials', () => {
+  const tried: number[] = [];
+  const window = findWindow(0, 2000e6, 9000e6, 6, (atNs) => tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6);
+  expect(window).toMatchObject({ fromNs: 1900e6, toNs: 2500e6 });
+  expect(tried).toHaveLength(6);
+  expect(window?.trials.map(({ atNs }) => atNs)).toEqual([...tried, 2000e6].sort((a, b) => a - b));
+});
+
+describe('decoding a connection', () => {
+  const decode = (client: string, server: string) =>
+    decodeConnection({ bytes: client, writeEnds: [client.length] }, { bytes: server, writeEnds: [server.length] }, () => false).map(
+      ({ request, response }) => [request?.title, request?.body, response?.title, response?.body],
+    );
+
+  it('pairs pipelined HTTP requests with chunked, interim and empty responses', () => {
+    const requests = 'HEAD /a HTTP/1.1\r\n\r\nPUT /b HTTP/1.1\r\nContent-Length: 2\r\n\r\nhiGET /c HTTP/1.1\r\n\r\n';
+    const responses =
+      'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nHTTP/1.1 100 Continue\r\n\r\n' +
+      'HTTP/1.1 201 Created\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n';
+    expect(decode(requests, responses)).toEqual([
+      ['HEAD /a', '', '200 OK', ''],
+      ['PUT /b', 'hi', '201 Created', 'abc'],
+      ['GET /c', '', undefined, undefined],
+    ]);
+  });
+
+  it("pairs Redis's commands with their replies, and stops at what it cannot parse", () => {
+    expect(decode('*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n$4\r\nPING\r\n*9999999999\r\n$-7\r\n', '$-1\r\n+PONG\r\n')).toEqual([
+      ['GET k', '', '(nil)', ''],
+      ['PING', '', 'PONG', ''],
+    ]);
+  });
+});
+
+it.each([
+  ['GET /x?token=abc&page=2', 'GET /x?token=[redacted]&page=2'],
+  ["login { user: 'a', password: 'two words' }", "login { user: 'a', password: '[redacted]' }"],
+  ['{"auth":{"apiKey":"k","n":1}}', '{"auth":{"apiKey":"[redacted]","n":1}}'],
+  ['body {"refresh_token":"abc', 'body {"refresh_token":"[redacted]'],
+  ['redis://:pw@cache:6379', 'redis://:[redacted]@cache:6379'],
+  ['Authorization: Basic dXNlcjpwdw==', 'Authorization: [redacted]'],
+  ['wrote { token: 33, key: "x" }', 'wrote { token: 33, key: "x" }'],
+])('redacts %s', (text, expected) => {
+  const file = runScenario({ ...staleRead, seed: '1' });
+  const id = file.trace.string(text);
+  expect(redactRun(file).trace.textOf(id)).toBe(expected);
+});

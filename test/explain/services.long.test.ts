@@ -1,0 +1,107 @@
+/** Explanations of programs that use a service, and of etcd's own failures. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import type { BugId } from '../../core/bugs.ts';
+import { injectedBugs } from '../../scenarios/bugs/registry.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { etcd, redis } from '../../sim/api/library.ts';
+import { none, unique } from '../../sim/run/findings.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
+import { jsonLines } from '../../sim/trace/json_lines.ts';
+import { scenarioOf } from '../runtimes/node/project.ts';
+import { root } from '../tidy/sources.ts';
+import { explain, outline } from './support.ts';
+
+it("explains the tutorial's double charge", () => {
+  const tutorial = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8');
+  const worker = /\/\/ worker\.ts\n([^]*?)```/.exec(tutorial)?.[1] ?? '';
+  const scenario = scenarioOf({ 'worker.ts': worker }, (program) => ({
+    machines: { etcd: etcd({ members: 1 }), worker: program('worker.ts', { count: 2, env: { ETCD: 'etcd:2379' } }) },
+    durationMs: 6000,
+    recoveryMs: 100,
+    // A worker that has just charged an invoice takes the lock again at once.
+    *nemesis(nemesis) {
+      yield* nemesis.untilBoundary({ machine: 'worker-1', kind: 'log' });
+      yield* nemesis.sleep(300);
+      nemesis.partition(['worker-1'], ['etcd']);
+    },
+    check: ({ logs }) => unique(logs('charged'), 'invoice'),
+  }));
+  const { explanation } = explain({ scenario }, { replays: 1 });
+  expect(explanation.columns.map(({ name }) => name)).toEqual(['worker-1', 'etcd', 'worker-2']);
+  expect(outline(explanation).join('\n')).toMatch(
+    new RegExp(
+      [
+        String.raw`worker-1 > etcd delivered: lock billing with lease (\d+) => lock granted`,
+        'fault',
+        String.raw`worker-1: charged \{ invoice: (\d+) \}`,
+        String.raw`worker-1 > etcd lost: put charged = \2`,
+        String.raw`etcd: lease \1 expires, which deletes billing`,
+        String.raw`worker-2 > etcd delivered: lock billing with lease \d+ => lock granted`,
+        String.raw`worker-2: charged \{ invoice: \2 \}\nviolation`,
+      ].join('[^]*'),
+    ),
+  );
+  const put = explanation.steps.find(({ label }) => label.message.startsWith('put'));
+  expect(put?.source?.lines[put.source.line - put.source.firstLine]).toContain("etcd.put('charged')");
+  expect(explanation.passing?.firstDifference?.label.fields['call']).toBe(put?.label.message);
+});
+
+it("redacts etcd's and Redis's authentication", () => {
+  const client = `const { Etcd3 } = require('etcd3');
+    const cache = require('net').connect(6379, 'redis').resume();
+    cache.write('*2\\r\\n$4\\r\\nAUTH\\r\\n$8\\r\\n' + process.env.A + '\\r\\n*2\\r\\n$3\\r\\nGET\\r\\n$1\\r\\nk\\r\\n');
+    (async () => {
+      const admin = new Etcd3({ hosts: 'etcd:2379' });
+      await (await admin.user('root').create(process.env.B)).addRole('root');
+      await admin.auth.authEnable();
+      await new Etcd3({ hosts: 'etcd:2379', auth: { username: 'root', password: process.env.B } }).put('k').value('v');
+      console.log('stored');
+    })();`;
+  const scenario = scenarioOf({ 'client.cjs': client }, (program) => ({
+    machines: { etcd: etcd({ members: 1 }), redis: redis(), client: program('client.cjs', { env: { A: 'SECRET-1', B: 'SECRET-2' } }) },
+    durationMs: 3000,
+    recoveryMs: 100,
+    check: ({ logs }) => none(logs('stored')),
+  }));
+  const file = explain({ scenario });
+  const requests = Object.values(file.info.detail?.events ?? {}).map(({ request }) => request);
+  expect(requests).toContainEqual(expect.objectContaining({ title: '/etcdserverpb.Auth/Authenticate', body: '{"name":"root","password":"[redacted]"}' }));
+  expect(requests.at(-1)?.headers).toContainEqual(['token', '[redacted]']);
+  expect(requests).toContainEqual({ title: 'AUTH [redacted]' });
+  expect([...jsonLines(file)].join('').match(/.{0,40}SECRET.{0,9}/g)).toBeNull();
+});
+
+function explainBug(name: string, seed: string, bug: BugId) {
+  return explain({ scenario: findScenario(name) as CompleteScenario, seed, bugs: [bug] }, { replays: 0 });
+}
+
+it.each([
+  ['respond-before-fsync', /acknowledges-early.*commits/],
+  ['commit-earlier-term', /commits-earlier.*votes.*elected-without/],
+  ['meta-before-data', /loses-sectors.*starts.*fails/],
+  ['compaction-drops-tombstone', /applies.*compacts.*watch-opens.*watch-receives/],
+  ['learner-refuses-vote', /stops-leading.*campaigns/],
+  ['deposed-leader-revokes', /takes-leases.*stale-/],
+  ['local-reads', /stale-member/],
+] as const)("%s is explained by etcd's own chain of causes", (bug, chain) => {
+  const { explanation } = explainBug(`bug-${bug}`, '1', bug);
+  expect(explanation.steps.map(({ label }) => label.messageId).join(' ')).toMatch(chain);
+  expect(explanation.columns.every(({ lanes }) => lanes.length === 1)).toBe(true);
+});
+
+const byCheck = new Map(injectedBugs.flatMap(({ id, check, script }) => (script === null ? [] : [[check, { id, ...script }] as const])));
+
+it.each([...byCheck.values()])('the explanation of $id is valid, short and in order', ({ id, scenario, seed }) => {
+  const file = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
+  const { steps, columns } = decodeRunFile(encodeRunFile(file)).info.explanation ?? file.explanation;
+  const times = steps.map(({ atNs }) => atNs);
+  expect(times).toEqual(times.toSorted((a, b) => a - b));
+  expect(steps.length).toBeLessThanOrEqual(20);
+  for (const step of steps) {
+    if (step.kind === 'message') expect([columns[step.from], columns[step.to]]).not.toContain(undefined);
+    expect(step.events.every((event) => event >= 0 && event < file.trace.length)).toBe(true);
+  }
+});
