@@ -127,7 +127,9 @@ export function isSlow(sent: Moment, arrival: Moment | undefined): boolean {
 export function isHit(action: Action): boolean {
   if (action.kind !== 'message') return action.isHit === true;
   const legs = action.response === undefined ? [action.request] : [action.request, action.response];
-  return action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival));
+  return (
+    action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival))
+  );
 }
 
 /** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */

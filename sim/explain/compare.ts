@@ -89,7 +89,10 @@ export function describeDifference(
     });
   // A call that got no connection has only the caller's description, which cannot be compared.
   if (failing.kind === 'message' && failing.request.payload === undefined && passing.kind === 'message')
-    return msg('explain/unsent', '{machine} gets no connection for: {failing}', { machine, failing: phrase(failing) });
+    return msg('explain/unsent', '{machine} gets no connection for: {failing}', {
+      machine,
+      failing: phrase(failing),
+    });
   if (identityOf(failing) !== identityOf(passing))
     return msg('explain/other-action', '{machine} goes on with "{failing}" instead of "{passing}"', {
       machine,
@@ -129,10 +132,14 @@ export function counterparts(
     const shape = withoutNumbers(textOf(action));
     const similar =
       same === undefined && evidence.has(action)
-        ? passing.all.find((each) => each.order > lastOrder && each.atNs >= sameUntilNs && withoutNumbers(textOf(each)) === shape)
+        ? passing.all.find(
+            (each) =>
+              each.order > lastOrder && each.atNs >= sameUntilNs && withoutNumbers(textOf(each)) === shape,
+          )
         : undefined;
     const cause = similar && passing.parentOf(similar);
-    for (const each of [same, cause?.kind === 'message' ? cause : undefined, similar]) if (each !== undefined) found.add(each);
+    for (const each of [same, cause?.kind === 'message' ? cause : undefined, similar])
+      if (each !== undefined) found.add(each);
     lastOrder = Math.max(lastOrder, (same ?? similar)?.order ?? -1);
   }
   return [...found];
@@ -147,7 +154,13 @@ function keyOfStep({ step, action }: PlacedStep): string {
 
 function outcomeOfStep(step: Step): string {
   const { fate, reply } = step.kind === 'message' ? step : { fate: undefined, reply: undefined };
-  return ['column' in step && step.column, step.label.message, fate?.status, reply?.label.message, reply?.fate.status].join(' ');
+  return [
+    'column' in step && step.column,
+    step.label.message,
+    fate?.status,
+    reply?.label.message,
+    reply?.fate.status,
+  ].join(' ');
 }
 
 /** Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time. */

@@ -194,8 +194,12 @@ function serviceActions(capture: Capture, collapsed: ReadonlySet<number>): Local
     ...elections.map((event) => {
       const [lane, term] = [trace.lanes[event] as number, trace.arg(event, 1)];
       const what =
-        term === 0 ? msg('explain/leads', 'becomes the leader') : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
-      const label = collapsed.has(lane) ? msg('explain/on-machine', '{machine} {what}', { machine: world.nameOf(lane), what }) : what;
+        term === 0
+          ? msg('explain/leads', 'becomes the leader')
+          : msg('explain/leads-term', 'becomes the leader of term {term}', { term });
+      const label = collapsed.has(lane)
+        ? msg('explain/on-machine', '{machine} {what}', { machine: world.nameOf(lane), what })
+        : what;
       return localAction(capture, 'service', event, label);
     }),
     ...recorder.serviceEvents.map((each) => ({

@@ -135,7 +135,10 @@ function localStep(layout: Layout, action: Action): PlacedStep {
   if (action.kind === 'message') {
     const outcome = action.failure?.text ?? action.response?.label;
     const call = action.request.label;
-    const label = outcome === undefined ? msg('explain/calls', 'starts the call {call}', { call }) : outcomeLabel(call, outcome);
+    const label =
+      outcome === undefined
+        ? msg('explain/calls', 'starts the call {call}', { call })
+        : outcomeLabel(call, outcome);
     return { order, action, step: { kind: 'operation', ...base, label } };
   }
   const { kind, text, fields } = action;

@@ -78,7 +78,10 @@ it("shows a service's own events in one column, without changing the digest", ()
     },
   });
   const request = (reports: boolean) => ({
-    scenario: completeScenario({ machines: { locks: locks(reports) }, nemesis: { faults: [] }, durationMs: 1000, check: () => false }, 'locks.ts'),
+    scenario: completeScenario(
+      { machines: { locks: locks(reports) }, nemesis: { faults: [] }, durationMs: 1000, check: () => false },
+      'locks.ts',
+    ),
     seed: '1',
   });
   const { explanation, info } = explain(request(true));
@@ -88,7 +91,13 @@ it("shows a service's own events in one column, without changing the digest", ()
 
 it('finds the window of a fault with a bounded number of trials', () => {
   const tried: number[] = [];
-  const window = findWindow(0, 2000e6, 9000e6, 6, (atNs) => tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6);
+  const window = findWindow(
+    0,
+    2000e6,
+    9000e6,
+    6,
+    (atNs) => tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6,
+  );
   expect(window).toMatchObject({ fromNs: 1900e6, toNs: 2500e6 });
   expect(tried).toHaveLength(6);
   expect(window?.trials.map(({ atNs }) => atNs)).toEqual([...tried, 2000e6].sort((a, b) => a - b));
@@ -96,12 +105,15 @@ it('finds the window of a fault with a bounded number of trials', () => {
 
 describe('decoding a connection', () => {
   const decode = (client: string, server: string) =>
-    decodeConnection({ bytes: client, writeEnds: [client.length] }, { bytes: server, writeEnds: [server.length] }, () => false).map(
-      ({ request, response }) => [request?.title, request?.body, response?.title, response?.body],
-    );
+    decodeConnection(
+      { bytes: client, writeEnds: [client.length] },
+      { bytes: server, writeEnds: [server.length] },
+      () => false,
+    ).map(({ request, response }) => [request?.title, request?.body, response?.title, response?.body]);
 
   it('pairs pipelined HTTP requests with chunked, interim and empty responses', () => {
-    const requests = 'HEAD /a HTTP/1.1\r\n\r\nPUT /b HTTP/1.1\r\nContent-Length: 2\r\n\r\nhiGET /c HTTP/1.1\r\n\r\n';
+    const requests =
+      'HEAD /a HTTP/1.1\r\n\r\nPUT /b HTTP/1.1\r\nContent-Length: 2\r\n\r\nhiGET /c HTTP/1.1\r\n\r\n';
     const responses =
       'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nHTTP/1.1 100 Continue\r\n\r\n' +
       'HTTP/1.1 201 Created\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n';
@@ -113,7 +125,9 @@ describe('decoding a connection', () => {
   });
 
   it("pairs Redis's commands with their replies, and stops at what it cannot parse", () => {
-    expect(decode('*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n$4\r\nPING\r\n*9999999999\r\n$-7\r\n', '$-1\r\n+PONG\r\n')).toEqual([
+    expect(
+      decode('*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n$4\r\nPING\r\n*9999999999\r\n$-7\r\n', '$-1\r\n+PONG\r\n'),
+    ).toEqual([
       ['GET k', '', '(nil)', ''],
       ['PING', '', 'PONG', ''],
     ]);

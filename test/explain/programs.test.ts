@@ -29,20 +29,36 @@ it('shows a lost response, the timeout and the retry, next to the passing run', 
   ]);
   expect(faults).toMatchObject([{ kind: 'partition', atNs: 700e6, endNs: 1500e6 }]);
   expect(steps.at(-7)).toMatchObject({
-    source: { file: 'buyer.mjs', line: 6, firstLine: 3, lines: expect.arrayContaining(['  await sleep(400);']) },
+    source: {
+      file: 'buyer.mjs',
+      line: 6,
+      firstLine: 3,
+      lines: expect.arrayContaining(['  await sleep(400);']),
+    },
     request: { headers: expect.arrayContaining([['x-mark', 'REQUEST-HEADER']]), body: '{"item":2}' },
     response: { title: '200 OK', body: '{"stock":1}' },
   });
-  expect(steps.at(-2)).toMatchObject({ isEvidence: true, source: { line: 6 }, fields: [['item', '2'], ['stock', '0']] });
+  expect(steps.at(-2)).toMatchObject({
+    isEvidence: true,
+    source: { line: 6 },
+    fields: [
+      ['item', '2'],
+      ['stock', '0'],
+    ],
+  });
 
   const row = passing?.rows[passing.firstDifference?.row ?? -1];
   expect(passing?.firstDifference?.label.messageId).toBe('explain/other-outcome');
-  expect(outline({ ...explanation, steps: passing?.steps ?? [] })).toContain('counter: taken { item: 3, stock: 0 }');
+  expect(outline({ ...explanation, steps: passing?.steps ?? [] })).toContain(
+    'counter: taken { item: 3, stock: 0 }',
+  );
   expect(steps[row?.failing ?? -1]).toMatchObject({ kind: 'message' });
   expect(passing?.rows.flatMap(({ failing }) => failing ?? [])).toEqual(steps.map((_, at) => at));
   expect(window?.trials.length).toBeLessThanOrEqual(7);
   expect(window?.trials).toContainEqual({ atNs: 200e6, fails: false });
-  expect(window?.trials.filter(({ atNs, fails }) => !fails && atNs >= window.fromNs && atNs <= window.toNs)).toEqual([]);
+  expect(
+    window?.trials.filter(({ atNs, fails }) => !fails && atNs >= window.fromNs && atNs <= window.toNs),
+  ).toEqual([]);
 
   expect(decodeRunFile(encodeRunFile(file)).info.explanation).toEqual(explanation);
   const lines = [...jsonLines(file)].join('').split('\n');
@@ -55,10 +71,15 @@ it('shows a lost response, the timeout and the retry, next to the passing run', 
 });
 
 it('shows the logs that a plain assert has read, and prints its message on several lines', () => {
-  const { explanation } = explain(lostResponse(({ logs }) => assert.equal(logs('taken').length, 3)), quickly);
+  const { explanation } = explain(
+    lostResponse(({ logs }) => assert.equal(logs('taken').length, 3)),
+    quickly,
+  );
   const read = explanation.steps.filter(({ isEvidence }) => isEvidence);
   expect(read.map(({ kind }) => kind)).toEqual(['log', 'log', 'log', 'log']);
-  expect(formatViolationSection(explanation.violation, explanation, (text) => text)).toContain('    | 4 !== 3');
+  expect(formatViolationSection(explanation.violation, explanation, (text) => text)).toContain(
+    '    | 4 !== 3',
+  );
 });
 
 it('shows the source of an uncaught error, and the request that caused it', () => {
@@ -66,7 +87,11 @@ it('shows the source of an uncaught error, and the request that caused it', () =
   expect(outline(explanation).at(-2)).toBe('buyer > counter delivered: POST /take {"item":3}');
   expect(explanation.steps.at(-1)).toMatchObject({
     column: explanation.columns.findIndex(({ name }) => name === 'counter'),
-    source: { file: 'counter.mjs', line: 5, lines: expect.arrayContaining([expect.stringContaining('RangeError')]) },
+    source: {
+      file: 'counter.mjs',
+      line: 5,
+      lines: expect.arrayContaining([expect.stringContaining('RangeError')]),
+    },
   });
 });
 
@@ -74,7 +99,11 @@ it('redacts credentials in the explanation, the detail and the trace', () => {
   const file = explain(
     lostResponse(takenOnce, {
       QUERY: '?access_token=SECRET-1',
-      HEADERS: JSON.stringify({ authorization: 'Bearer SECRET-2', cookie: 'sid=SECRET-3', 'x-api-key': 'SECRET-4' }),
+      HEADERS: JSON.stringify({
+        authorization: 'Bearer SECRET-2',
+        cookie: 'sid=SECRET-3',
+        'x-api-key': 'SECRET-4',
+      }),
       BODY: JSON.stringify({ password: 'SECRET-5' }),
       LOG: JSON.stringify(['postgres://app:SECRET-6@db/x', 'as', 'SECRET-2', { clientSecret: 'SECRET-7' }]),
     }),
@@ -87,13 +116,23 @@ it('redacts credentials in the explanation, the detail and the trace', () => {
 
 it('keeps hostile text inert in Markdown and Mermaid', () => {
   const hostile = '```<img src=x>; %%{init}%% @all #9;';
-  const { explanation } = explain(lostResponse(takenOnce, { LOG: JSON.stringify([hostile]) }), { ...quickly, test: `\`${hostile}\n# x` });
+  const { explanation } = explain(lostResponse(takenOnce, { LOG: JSON.stringify([hostile]) }), {
+    ...quickly,
+    test: `\`${hostile}\n# x`,
+  });
   const labels = formatMermaid(explanation).map((line) => /: (.*)/.exec(line)?.[1] ?? '');
   expect(labels.join('')).toContain('img src=x');
   expect(labels.join('').replaceAll(/#\d+;/g, '')).not.toMatch(/[<>;%`#{}@"]/);
   const lines = formatMarkdown(explanation).split('\n');
   expect(lines[0]).toMatch(/^### ````` ````<img.*# x ````` fails/);
-  expect(lines.filter((line) => line.startsWith('`'))).toEqual(['```text', '```', '```mermaid', '```', '````text', '````']);
+  expect(lines.filter((line) => line.startsWith('`'))).toEqual([
+    '```text',
+    '```',
+    '```mermaid',
+    '```',
+    '````text',
+    '````',
+  ]);
 });
 
 it('shows the write that a power loss undoes', () => {
@@ -105,16 +144,26 @@ it('shows the write that a power loss undoes', () => {
       setTimeout(() => fs.promises.appendFile('/data/state', ' second'), 200);
     }
     setInterval(() => {}, 1000);`;
-  const { explanation } = explain({
-    scenario: scenarioOf({ 'store.cjs': store }, {
-      durationMs: 1000,
-      recoveryMs: 200,
-      check: ({ file }) => file('store', '/data/state') === 'first second',
-    }),
-    faultSchedule: [{ atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' }],
-  }, { replays: 1 });
+  const { explanation } = explain(
+    {
+      scenario: scenarioOf(
+        { 'store.cjs': store },
+        {
+          durationMs: 1000,
+          recoveryMs: 200,
+          check: ({ file }) => file('store', '/data/state') === 'first second',
+        },
+      ),
+      faultSchedule: [{ atNs: 500e6, kind: 'crash', member: 1, mode: 'drop' }],
+    },
+    { replays: 1 },
+  );
   const lost = explanation.steps.find(({ label }) => label.messageId === 'explain/unsynced');
-  expect(lost).toMatchObject({ isEvidence: true, source: { line: 6 }, label: { fields: { change: { fields: { data: 'second' } } } } });
+  expect(lost).toMatchObject({
+    isEvidence: true,
+    source: { line: 6 },
+    label: { fields: { change: { fields: { data: 'second' } } } },
+  });
   expect(explanation.steps.map(({ label }) => label.messageId)).toContain('explain/lost-data');
 });
 
@@ -126,10 +175,17 @@ it('shows which program fell silent when a liveness property fails', () => {
   const scenario = scenarioOf(files, {
     durationMs: 2000,
     recoveryMs: 0,
-    eventually: { fresh: { withinMs: 4000, holds: ({ logs }) => logs('received').some(({ atMs }) => atMs > 3000) } },
+    eventually: {
+      fresh: { withinMs: 4000, holds: ({ logs }) => logs('received').some(({ atMs }) => atMs > 3000) },
+    },
   });
-  const { explanation } = explain({ scenario, faultSchedule: [{ atNs: 1400e6, kind: 'crash', member: 1, mode: 'keep' }] }, { replays: 1 });
-  expect(outline(explanation).join('\n')).toMatch(/feed > reader delivered: price\nreader: received\nfault\nfeed: starts again\n[^]*reader: has sent, logged and written nothing/);
+  const { explanation } = explain(
+    { scenario, faultSchedule: [{ atNs: 1400e6, kind: 'crash', member: 1, mode: 'keep' }] },
+    { replays: 1 },
+  );
+  expect(outline(explanation).join('\n')).toMatch(
+    /feed > reader delivered: price\nreader: received\nfault\nfeed: starts again\n[^]*reader: has sent, logged and written nothing/,
+  );
 });
 
 it('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
@@ -146,9 +202,16 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
     }), 100);
     setInterval(() => {}, 1000);`,
   };
-  const scenario = scenarioOf(files, { durationMs: 1000, recoveryMs: 200, check: ({ logs }) => none(logs('torn')) });
+  const scenario = scenarioOf(files, {
+    durationMs: 1000,
+    recoveryMs: 200,
+    check: ({ logs }) => none(logs('torn')),
+  });
   const trigger = { machine: 2, kind: 'write', target: '/data/begun' };
-  const { explanation } = explain({ scenario, faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }] });
+  const { explanation } = explain({
+    scenario,
+    faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }],
+  });
   expect(outline(explanation)).toEqual([
     'user > api delivered: PUT /x body => 201 made',
     ...outline(explanation).slice(1, -5),

@@ -18,7 +18,10 @@ it("explains the tutorial's double charge", () => {
   const tutorial = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8');
   const worker = /\/\/ worker\.ts\n([^]*?)```/.exec(tutorial)?.[1] ?? '';
   const scenario = scenarioOf({ 'worker.ts': worker }, (program) => ({
-    machines: { etcd: etcd({ members: 1 }), worker: program('worker.ts', { count: 2, env: { ETCD: 'etcd:2379' } }) },
+    machines: {
+      etcd: etcd({ members: 1 }),
+      worker: program('worker.ts', { count: 2, env: { ETCD: 'etcd:2379' } }),
+    },
     durationMs: 6000,
     recoveryMs: 100,
     // A worker that has just charged an invoice takes the lock again at once.
@@ -61,14 +64,23 @@ it("redacts etcd's and Redis's authentication", () => {
       console.log('stored');
     })();`;
   const scenario = scenarioOf({ 'client.cjs': client }, (program) => ({
-    machines: { etcd: etcd({ members: 1 }), redis: redis(), client: program('client.cjs', { env: { A: 'SECRET-1', B: 'SECRET-2' } }) },
+    machines: {
+      etcd: etcd({ members: 1 }),
+      redis: redis(),
+      client: program('client.cjs', { env: { A: 'SECRET-1', B: 'SECRET-2' } }),
+    },
     durationMs: 3000,
     recoveryMs: 100,
     check: ({ logs }) => none(logs('stored')),
   }));
   const file = explain({ scenario });
   const requests = Object.values(file.info.detail?.events ?? {}).map(({ request }) => request);
-  expect(requests).toContainEqual(expect.objectContaining({ title: '/etcdserverpb.Auth/Authenticate', body: '{"name":"root","password":"[redacted]"}' }));
+  expect(requests).toContainEqual(
+    expect.objectContaining({
+      title: '/etcdserverpb.Auth/Authenticate',
+      body: '{"name":"root","password":"[redacted]"}',
+    }),
+  );
   expect(requests.at(-1)?.headers).toContainEqual(['token', '[redacted]']);
   expect(requests).toContainEqual({ title: 'AUTH [redacted]' });
   expect([...jsonLines(file)].join('').match(/.{0,40}SECRET.{0,9}/g)).toBeNull();
@@ -92,16 +104,23 @@ it.each([
   expect(explanation.columns.every(({ lanes }) => lanes.length === 1)).toBe(true);
 });
 
-const byCheck = new Map(injectedBugs.flatMap(({ id, check, script }) => (script === null ? [] : [[check, { id, ...script }] as const])));
+const byCheck = new Map(
+  injectedBugs.flatMap(({ id, check, script }) =>
+    script === null ? [] : [[check, { id, ...script }] as const],
+  ),
+);
 
-it.each([...byCheck.values()])('the explanation of $id is valid, short and in order', ({ id, scenario, seed }) => {
-  const file = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
-  const { steps, columns } = decodeRunFile(encodeRunFile(file)).info.explanation ?? file.explanation;
-  const times = steps.map(({ atNs }) => atNs);
-  expect(times).toEqual(times.toSorted((a, b) => a - b));
-  expect(steps.length).toBeLessThanOrEqual(20);
-  for (const step of steps) {
-    if (step.kind === 'message') expect([columns[step.from], columns[step.to]]).not.toContain(undefined);
-    expect(step.events.every((event) => event >= 0 && event < file.trace.length)).toBe(true);
-  }
-});
+it.each([...byCheck.values()])(
+  'the explanation of $id is valid, short and in order',
+  ({ id, scenario, seed }) => {
+    const file = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
+    const { steps, columns } = decodeRunFile(encodeRunFile(file)).info.explanation ?? file.explanation;
+    const times = steps.map(({ atNs }) => atNs);
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+    expect(steps.length).toBeLessThanOrEqual(20);
+    for (const step of steps) {
+      if (step.kind === 'message') expect([columns[step.from], columns[step.to]]).not.toContain(undefined);
+      expect(step.events.every((event) => event >= 0 && event < file.trace.length)).toBe(true);
+    }
+  },
+);

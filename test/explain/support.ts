@@ -8,7 +8,10 @@ import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
 /** Runs a request that must fail, and explains it. An explanation exists only if the replay had the same digest. */
-export function explain(request: Omit<RunRequest, 'seed'> & { seed?: string }, options: ExplainOptions = {}): RunFile & { explanation: Explanation } {
+export function explain(
+  request: Omit<RunRequest, 'seed'> & { seed?: string },
+  options: ExplainOptions = {},
+): RunFile & { explanation: Explanation } {
   const complete = { seed: '1', ...request };
   const original = runScenario(complete);
   expect(original.info.verdict.violations).not.toEqual([]);
@@ -61,7 +64,10 @@ createServer((request, response) => {
 }).listen(80);`;
 
 /** A buyer retries its second request, because a partition drops the response. The counter takes it twice. */
-export function lostResponse(check: Scenario['check'], env: Record<string, string> = {}): Omit<RunRequest, 'seed'> {
+export function lostResponse(
+  check: Scenario['check'],
+  env: Record<string, string> = {},
+): Omit<RunRequest, 'seed'> {
   return {
     scenario: scenarioOf({ 'counter.mjs': counter, 'buyer.mjs': buyer }, (program) => ({
       machines: { counter: program('counter.mjs', { env }), buyer: program('buyer.mjs', { env }) },

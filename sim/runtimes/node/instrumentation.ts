@@ -91,7 +91,9 @@ function ownPromiseHook(process: NodeProcess, add: Callback) {
     const stop = add(
       typeof hooks === 'function'
         ? onlyIn(process, hooks)
-        : Object.fromEntries(Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)])),
+        : Object.fromEntries(
+            Object.entries(hooks).map(([event, hook]) => [event, hook && onlyIn(process, hook)]),
+          ),
     ) as () => void;
     process.cleanups.add(stop);
     return stop;
