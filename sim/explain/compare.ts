@@ -73,7 +73,7 @@ export function describeDifference(
   const phrase = (action: Action): string =>
     abridge(action.kind === 'message' ? textOf(action) : action.label.message, phraseMax);
   if (failing === undefined)
-    return msg('explain/only-passing', 'only in the passing run does {machine} get to: {passing}', {
+    return msg('explain/only-passing', 'only in the passing run does {machine} go on with: {passing}', {
       machine,
       passing: phrase(passing as Action),
     });
@@ -83,7 +83,7 @@ export function describeDifference(
       passing: phrase(passing),
     });
   if (passing === undefined)
-    return msg('explain/only-failing', 'only in the failing run does {machine} get to: {failing}', {
+    return msg('explain/only-failing', 'only in the failing run does {machine} go on with: {failing}', {
       machine,
       failing: phrase(failing),
     });

@@ -80,6 +80,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...selection.episodes.flatMap(({ targets }) => (targets.length > 2 ? [] : targets)),
     ...(failed === undefined ? [] : [failed]),
   ];
+  for (const name of dividedServices(capture, selection)) expanded.add(name);
   const excerptOf = excerpts(options.readSource);
   const layout = { ...selection, capture, columns: new Columns(capture, lanes, expanded), excerptOf };
   const steps = [
@@ -159,6 +160,18 @@ function explainedByServices({ services, trace }: Capture, violation: Violation)
     }));
   });
   return { given, expanded };
+}
+
+/** The services in which it matters which machine was called, because a fault singles out one of them. */
+function dividedServices({ services }: Capture, { actions, episodes }: Selection): string[] {
+  const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
+  const isDivided = (machines: readonly number[]): boolean => {
+    const countIn = (lanes: readonly number[]): number => machines.filter((lane) => lanes.includes(lane)).length;
+    const divides = ({ targets, lanes, isOnLinks }: Episode): boolean =>
+      countIn(targets) > 0 && countIn(targets) < (isOnLinks ? countIn(lanes) : machines.length);
+    return countIn(called) > 1 && episodes.some(divides);
+  };
+  return services.filter(({ machines }) => isDivided(machines)).map(({ name }) => name);
 }
 
 /** The passing run, with the fault that it lacks. */

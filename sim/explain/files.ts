@@ -100,7 +100,7 @@ class DiskActions {
     const data = isText(start) && !secretPath.test(path) ? abridge(toText(start), dataLabelMax) : '';
     const label =
       data === ''
-        ? msg('explain/write', 'writes {bytes} bytes to {file}', { bytes, file })
+        ? msg('explain/write', 'writes to {file} (length {bytes})', { bytes, file })
         : msg('explain/write-text', 'writes `{data}` to {file}', { data, file });
     this.unsynced.push({ at: this.add(event, path, label), path, isName: false });
   }

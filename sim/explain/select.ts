@@ -276,10 +276,8 @@ class Selector {
   }
 
   private addValues(): void {
-    // Small numbers turn up everywhere, with different meanings.
-    const values = wordsOf(this.input.violation.message).filter(
-      (word) => word.length > 3 && !/^[\d.]+$/.test(word),
-    );
+    // Single digits and times turn up everywhere, with different meanings.
+    const values = wordsOf(this.input.violation.message).filter((word) => word.length > 1 && !word.includes('.'));
     const names = this.run.capture.info.lanes.map(({ name }) => name);
     for (const action of this.mentions(
       values.filter((word) => !names.includes(word)),
@@ -381,6 +379,12 @@ class Selector {
       (loss, at) => losses.findIndex((each) => shapeOf(each) === shapeOf(loss)) === at,
     );
     for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
+    // What a server confirmed last before it was replaced is what a failover may lose.
+    const takeover = this.actions.find(({ kind, order }) => kind === 'service' && order > episode.event);
+    const confirmed = this.actions.filter(
+      (action) => action.kind === 'message' && episode.targets.includes(action.to) && this.run.internalLanes.has(action.to) && !isHit(action) && action.order < (takeover?.order ?? 0),
+    );
+    for (const call of confirmed.slice(-2)) this.nominate(call, Score.interrupted - penalty);
     if (!interruptions.has(episode.kind)) return;
     for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
       const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));

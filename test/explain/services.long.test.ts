@@ -81,7 +81,7 @@ it("redacts etcd's and Redis's authentication", () => {
       body: '{"name":"root","password":"[redacted]"}',
     }),
   );
-  expect(requests.at(-1)?.headers).toContainEqual(['token', '[redacted]']);
+  expect(requests.flatMap((request) => request?.headers ?? [])).toContainEqual(['token', '[redacted]']);
   expect(requests).toContainEqual({ title: 'AUTH [redacted]' });
   expect([...jsonLines(file)].join('').match(/.{0,40}SECRET.{0,9}/g)).toBeNull();
 });
