@@ -166,7 +166,8 @@ function explainedByServices({ services, trace }: Capture, violation: Violation)
 function dividedServices({ services }: Capture, { actions, episodes }: Selection): string[] {
   const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
   const isDivided = (machines: readonly number[]): boolean => {
-    const countIn = (lanes: readonly number[]): number => machines.filter((lane) => lanes.includes(lane)).length;
+    const countIn = (lanes: readonly number[]): number =>
+      machines.filter((lane) => lanes.includes(lane)).length;
     const divides = ({ targets, lanes, isOnLinks }: Episode): boolean =>
       countIn(targets) > 0 && countIn(targets) < (isOnLinks ? countIn(lanes) : machines.length);
     return countIn(called) > 1 && episodes.some(divides);

@@ -277,7 +277,9 @@ class Selector {
 
   private addValues(): void {
     // Single digits and times turn up everywhere, with different meanings.
-    const values = wordsOf(this.input.violation.message).filter((word) => word.length > 1 && !word.includes('.'));
+    const values = wordsOf(this.input.violation.message).filter(
+      (word) => word.length > 1 && !word.includes('.'),
+    );
     const names = this.run.capture.info.lanes.map(({ name }) => name);
     for (const action of this.mentions(
       values.filter((word) => !names.includes(word)),
@@ -382,7 +384,12 @@ class Selector {
     // What a server confirmed last before it was replaced is what a failover may lose.
     const takeover = this.actions.find(({ kind, order }) => kind === 'service' && order > episode.event);
     const confirmed = this.actions.filter(
-      (action) => action.kind === 'message' && episode.targets.includes(action.to) && this.run.internalLanes.has(action.to) && !isHit(action) && action.order < (takeover?.order ?? 0),
+      (action) =>
+        action.kind === 'message' &&
+        episode.targets.includes(action.to) &&
+        this.run.internalLanes.has(action.to) &&
+        !isHit(action) &&
+        action.order < (takeover?.order ?? 0),
     );
     for (const call of confirmed.slice(-2)) this.nominate(call, Score.interrupted - penalty);
     if (!interruptions.has(episode.kind)) return;
