@@ -251,6 +251,7 @@ export interface Machine extends ProcessTarget {
   /** The trace event that is recorded as the cause of the machine's next events. */
   cause: number;
   readonly processNames: readonly string[];
+  readonly children: ReadonlyMap<string, ProcessTarget>;
   /** Returns the process with this name, or without a name the whole machine. */
   target(process?: string): ProcessTarget;
   crash(mode: CrashMode, cause: number): void;

@@ -286,9 +286,17 @@ export class Nemesis implements VerbHost {
     return this.target(member, process).canStart;
   }
 
-  /** Returns the names by which a fault can target one of the machine's processes. */
+  /** Returns the names of the machine's supervised processes, by which a fault can target one of them. */
   processes(member: MachineRef): readonly string[] {
     return this.host.machine(this.machine(member)).processNames;
+  }
+
+  /**
+   * Returns the names of the child processes that are running, such as a cluster's workers: `main#1`, `main#2`,
+   * ... Only its parent can restart a child, so the default nemesis targets none.
+   */
+  childProcesses(member: MachineRef): readonly string[] {
+    return [...this.host.machine(this.machine(member)).children.keys()];
   }
 
   private target(member: MachineRef, process: string | undefined): ProcessTarget {

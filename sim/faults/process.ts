@@ -70,7 +70,7 @@ export function findUnknownProcess(
   process: string | undefined,
   name: string,
 ): string | undefined {
-  if (process === undefined || processNames.includes(process)) return undefined;
+  if (process === undefined || processNames.includes(process.replace(/#\d+$/, ''))) return undefined;
   const fix =
     processNames.length > 1 ? `use ${processNames.join(', ')}` : 'it runs only one, so leave the name out';
   return `${name} has no process "${process}": ${fix}.`;

@@ -48,6 +48,11 @@ export abstract class VirtualMachine implements Endpoint {
   readonly clock: MachineClock;
   /** Called once, when the running processes end. */
   readonly endListeners: ((lostPower: boolean) => void)[] = [];
+  /**
+   * The child processes that are running, by name.
+   * @internal
+   */
+  readonly children = new Map<string, ProcessTarget>();
   /** Incremented at each process start and each stop. */
   incarnation = 0;
   /** Whether a process start is scheduled. */
@@ -146,7 +151,7 @@ export abstract class VirtualMachine implements Endpoint {
     return !this.isUp && !this.booting;
   }
 
-  /** The names by which a fault can target one of its processes. */
+  /** The names of the processes that it supervises. */
   get processNames(): readonly string[] {
     return [];
   }

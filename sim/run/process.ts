@@ -142,6 +142,10 @@ const initialStatus: NodeStatus = { role: 'follower' };
 interface ProcessIdentity {
   readonly name?: string | undefined;
   readonly incarnation?: number;
+  /** The process or thread that started it. */
+  readonly parent?: ProcessHost;
+  /** Set for a further thread of its parent's process, which pauses and ends with that parent. */
+  readonly threadId?: number;
 }
 
 /** An event that waits for a paused process. */
@@ -161,7 +165,7 @@ export class ProcessHost {
   readonly name: string;
   /** The process's name. Undefined if it is its machine's only process. */
   readonly processName: string | undefined;
-  /** The process id. No other process of the run has the same. */
+  /** The process id. No other process of the machine has ever had the same. */
   readonly pid: number;
   /** Its sockets. Resolve host names with `world.resolver`. */
   readonly tcp: TcpSockets;
@@ -178,7 +182,14 @@ export class ProcessHost {
    * @internal
    */
   terminatedAtNs: number | null = null;
-  private readonly identity: ProcessIdentity;
+  /**
+   * The supervised process that it descends from, or itself.
+   * @internal
+   */
+  readonly root: ProcessHost;
+  private readonly randomLabel: string;
+  private readonly parent: ProcessHost | undefined;
+  private readonly threads = new Set<ProcessHost>();
   private readonly endListeners: ((lostPower: boolean) => void)[] = [];
   private readonly backlog: PausedEvent[] = [];
   /** Whether the process's code has been unwound with ProcessEnded. */
@@ -200,9 +211,15 @@ export class ProcessHost {
     this.machine = machine;
     this.name = world.nameOf(machine.number);
     this.onExit = onExit;
-    this.identity = { incarnation: machine.incarnation, ...identity };
-    this.processName = identity.name;
-    this.pid = machine.allocatePid();
+    const { name, incarnation = machine.incarnation, parent, threadId } = identity;
+    const process = threadId === undefined ? undefined : parent;
+    const label = process === undefined ? name : `thread${threadId}`;
+    this.parent = parent;
+    this.root = parent?.root ?? this;
+    this.randomLabel = [parent?.randomLabel ?? incarnation, ...(label === undefined ? [] : [label])].join('/');
+    this.processName = process?.processName ?? name;
+    this.pid = process?.pid ?? machine.allocatePid();
+    process?.threads.add(this);
     machine.endListeners.push(this.end);
     this.tcp = new TcpSockets(tcpOf(world), this);
     this.files = new FileSystem(this);
@@ -215,13 +232,12 @@ export class ProcessHost {
 
   /** Returns a new random stream that depends only on the seed, the process's name and which start this is. */
   forkRandom(): RandomStream {
-    const { name, incarnation } = this.identity;
-    return this.random.fork(name === undefined ? `${incarnation}` : `${incarnation}/${name}`);
+    return this.random.fork(this.randomLabel);
   }
 
-  /** Whether it was sent SIGTERM. */
+  /** Whether it, or a process that it descends from, was sent SIGTERM. */
   get isTerminating(): boolean {
-    return this.terminatedAtNs !== null;
+    return this.terminatedAtNs !== null || this.parent?.isTerminating === true;
   }
 
   /** Monotonic time on the machine's clock. */
@@ -366,6 +382,8 @@ export class ProcessHost {
     if (endListeners.includes(this.end)) endListeners.splice(endListeners.indexOf(this.end), 1);
     this.hasEnded = true;
     this.backlog.length = 0;
+    this.parent?.threads.delete(this);
+    for (const thread of this.threads) thread.end(lostPower);
     for (const listener of this.endListeners.splice(0)) listener(lostPower);
   };
 
@@ -374,8 +392,8 @@ export class ProcessHost {
    * @internal
    */
   pause(cause: number): void {
-    this.isPaused = true;
     this.record('paused', cause);
+    this.setPaused(true);
   }
 
   /**
@@ -383,8 +401,14 @@ export class ProcessHost {
    * @internal
    */
   resume(cause: number): void {
-    this.isPaused = false;
     this.record('resumed', cause);
+    this.setPaused(false);
+  }
+
+  private setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused;
+    for (const thread of this.threads) thread.setPaused(isPaused);
+    if (isPaused) return;
     const waiting = this.backlog.splice(0);
     if (this.machine.firesTimersFirst) waiting.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
     for (const event of waiting) this.post(event.callback, 0, event.cause);

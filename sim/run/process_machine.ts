@@ -56,6 +56,22 @@ export interface SpawnedProcess<Running extends Process = Process> {
 const defaultGraceMs = 10_000;
 const mainName = 'main';
 
+/** A child process that has ended or has not started. No fault applies to it. */
+const absentChild: ProcessTarget = {
+  isUp: false,
+  booting: false,
+  acceptsSignals: false,
+  paused: false,
+  isTerminating: false,
+  canStart: false,
+  versions: [],
+  kill: () => undefined,
+  scheduleBoot: () => undefined,
+  terminate: () => undefined,
+  pause: () => undefined,
+  resume: () => undefined,
+};
+
 /** One version of a process. */
 interface Program extends SpawnOptions {
   readonly runtime: Runtime;
@@ -169,7 +185,8 @@ export class ProcessMachine extends VirtualMachine {
   }
 
   override target(process?: string): ProcessTarget {
-    return process === undefined ? this : (this.units.find(({ name }) => name === process) ?? this);
+    if (process === undefined) return this;
+    return this.units.find(({ name }) => name === process) ?? this.children.get(process) ?? absentChild;
   }
 
   override scheduleBoot(delayNs = bootDelayNs): void {

@@ -411,7 +411,7 @@ export class Run {
     for (const machine of machines) {
       injector.restoreMachine(machine.number);
       if (machine.paused) injector.applyUnrecorded({ kind: 'resume', member: machine.number });
-      for (const process of machine.processNames)
+      for (const process of [...machine.processNames, ...machine.children.keys()])
         if (machine.target(process).paused)
           injector.applyUnrecorded({ kind: 'resume', member: machine.number, process });
       restart(machine);

@@ -10,6 +10,8 @@ const messageCount = 0;
 const heartbeatCount = 1;
 const slowFlag = 2;
 const pollMs = 500;
+/** The real functions, which the worker thread replaces for its programs. */
+const { notify, wait } = Atomics;
 
 /** What each thread gets to create its channel. */
 export interface ChannelEnd {
@@ -69,6 +71,15 @@ export class Channel<Other> {
     }
   }
 
+  /**
+   * Completes the call that is being served with `result`, although its handler is still running, and blocks
+   * until the next call. The handler's own result then completes that call, which is returned.
+   */
+  suspend(result: unknown): NamedCall {
+    this.send({ result });
+    return (this.receive() as { readonly call: NamedCall }).call;
+  }
+
   /** Makes the other thread's call throw an error with the same name, message and stack. */
   fail(error: unknown): void {
     const { name, message, stack = '' } = error instanceof Error ? error : new Error(String(error));
@@ -87,7 +98,7 @@ export class Channel<Other> {
   private send(message: Message): void {
     this.post(message);
     Atomics.add(this.end.shared, messageCount, 1);
-    Atomics.notify(this.end.shared, messageCount);
+    notify(this.end.shared, messageCount);
   }
 
   private receive(): Message {
@@ -99,7 +110,7 @@ export class Channel<Other> {
       ];
       const received = receiveMessageOnPort(port);
       if (received !== undefined) return received.message;
-      if (Atomics.wait(shared, messageCount, messages, pollMs) !== 'timed-out') continue;
+      if (wait(shared, messageCount, messages, pollMs) !== 'timed-out') continue;
       silentMs = Atomics.load(shared, heartbeatCount) === heartbeats ? silentMs + pollMs : 0;
       this.onSilence(silentMs, Atomics.load(shared, slowFlag) === 1);
     }

@@ -44,11 +44,14 @@ const firstTimerId = 1_000_000_000;
 /** A circular list of timers with the same duration. */
 interface TimerList {
   readonly expiry: number;
+  /** The newest timer, and the oldest. */
   readonly _idleNext: TimerList;
+  readonly _idlePrev: TimerList;
 }
 
 /** The parts of Node's `internal/timers` that the loop drives. */
 interface InternalTimers {
+  readonly async_id_symbol: symbol;
   readonly timerListMap: Readonly<Record<number, TimerList>>;
   readonly timerListQueue: { peek(): TimerList | undefined };
   getTimerCallbacks(runTicks: () => void): { processImmediate(): void; processTimers(nowMs: number): void };
@@ -80,6 +83,8 @@ export class EventLoop implements ActiveHandle {
   private readonly timeoutInfo = new Int32Array(1);
   /** Node keeps the number of immediates here, and then the number of those that are referenced. */
   private readonly immediateInfo = new Uint32Array(3);
+  /** The trace event behind the turn that set each timer, in the order of their ids. */
+  private readonly causes: number[] = [];
   private wakeUp: { readonly callback: CallbackId; readonly dueMs: number } | null = null;
   private isCheckPosted = false;
   private isStarting = true;
@@ -90,8 +95,7 @@ export class EventLoop implements ActiveHandle {
   constructor(process: NodeProcess) {
     this.process = process;
     this.random = process.random.fork('lateness');
-    let lastId = firstTimerId;
-    this.modules.set('internal/async_hooks', { ...asyncHooks, newAsyncId: () => ++lastId });
+    this.modules.set('internal/async_hooks', { ...asyncHooks, newAsyncId: () => firstTimerId + this.causes.push(process.cause) });
     this.internal = this.load('internal/timers') as InternalTimers;
     this.timers = this.load('timers') as typeof timers;
     this.phases = this.internal.getTimerCallbacks(() => {
@@ -148,6 +152,12 @@ export class EventLoop implements ActiveHandle {
     return this.internal.timerListQueue.peek()?.expiry ?? Infinity;
   }
 
+  private get causeOfNextTimer(): number {
+    const { timerListQueue, async_id_symbol: idSymbol } = this.internal;
+    const id = Reflect.get(timerListQueue.peek()?._idlePrev ?? {}, idSymbol) as number;
+    return this.causes[id - firstTimerId - 1] ?? -1;
+  }
+
   /** Keeps the process alive while it has a referenced timer or immediate. */
   updateHandle(): void {
     const { activeHandles } = this.process;
@@ -189,7 +199,7 @@ export class EventLoop implements ActiveHandle {
     });
     this.wakeUp = { callback, dueMs };
     const delayNs = dueMs === 0 ? 0 : (dueMs - nowMs) * nsPerMs + drawLatenessNs(this.random);
-    process.system.send.setTimer(callback, delayNs);
+    process.system.send.setTimer(callback, delayNs, this.causeOfNextTimer);
   }
 
   private get isCheckNext(): boolean {

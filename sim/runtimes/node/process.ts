@@ -64,11 +64,11 @@ export interface Remote<Calls> {
  * built-in programs, such as the etcd gateway, do not have them.
  */
 export type ProcessApi = EventEmitter &
-  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>>;
+  { _exiting?: boolean } & Partial<Pick<NodeJS.Process, 'exitCode' | 'execArgv' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>>;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
 export interface ActiveHandle {
-  readonly what: 'timer' | 'socket' | 'server' | 'operation';
+  readonly what: 'timer' | 'socket' | 'server' | 'operation' | 'pipe' | 'child process' | 'thread' | 'message port';
   /** An error whose stack shows where the handle was created. */
   readonly createdAt?: Error | undefined;
 }
@@ -102,6 +102,8 @@ export class NodeProcess {
    */
   nowNs: number;
   wallMs = 0;
+  /** The trace event that caused the current turn. */
+  cause = -1;
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
   /** The loaded files, by the path that stack traces show. */
@@ -109,11 +111,6 @@ export class NodeProcess {
   readonly activeHandles = new Set<ActiveHandle>();
   /** What Node's native code does after the `exit` event, as with atexit(3). A fatal signal skips it. */
   readonly atExit: (() => void)[] = [];
-  /**
-   * Callbacks that run once, when the process has finished handling the current event and its event loop is
-   * idle.
-   */
-  readonly onIdle: (() => void)[] = [];
   /**
    * Callbacks that free resources which Node would otherwise retain, such as HTTP parsers. They run once,
    * after the process has ended.
@@ -129,7 +126,8 @@ export class NodeProcess {
   /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
   isOver = false;
-  private isExiting = false;
+  /** Set in a worker thread, whose uncaught error goes to its parent instead of failing the run. */
+  onFatalError: ((error: unknown) => void) | null = null;
   private readonly delays: RandomStream;
   private readonly instances = new Map<unknown, unknown>();
   private readonly world: WorldCalls;
@@ -245,10 +243,18 @@ export class NodeProcess {
     if (this.isOver) return;
     try {
       this.api.emit('uncaughtExceptionMonitor', error, origin);
-      if (!this.api.emit('uncaughtException', error, origin)) this.exit(1, asError(error));
+      if (!this.api.emit('uncaughtException', error, origin)) this.fail(1, error);
     } catch (handlerError) {
-      this.exit(7, asError(handlerError));
+      // Node emits no 'exit' event after an error in the handler itself.
+      this.api._exiting = true;
+      this.fail(7, handlerError);
     }
+  }
+
+  private fail(code: number, error: unknown): void {
+    if (this.onFatalError === null) return this.exit(code, asError(error));
+    this.onFatalError(error);
+    this.exit(1);
   }
 
   onUnhandled(reason: unknown, promise: Promise<unknown>): void {
@@ -261,15 +267,15 @@ export class NodeProcess {
 
   /** Exits because no handle keeps the process alive. */
   exitWhenIdle(): void {
-    if (this.isLoading) this.exit(13, new Error('a top-level await never settled'));
+    if (this.isLoading) this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
     else this.exit(Number(this.api.exitCode ?? 0));
   }
 
   exit(code: number, thrown?: Error): void {
     if (this.isOver) return;
     this.api.exitCode = code;
-    if (!this.isExiting) {
-      this.isExiting = true;
+    if (this.api._exiting !== true) {
+      this.api._exiting = true;
       const before = this.activeHandles.size;
       this.attempt(() => this.api.emit('exit', code));
       if (this.activeHandles.size > before)
@@ -285,8 +291,7 @@ export class NodeProcess {
   }
 
   /** Ends the process without running its handlers. What it has written to its sockets is still sent. */
-  end(code: number, thrown?: Error): void {
-    for (const flush of this.onIdle.splice(0)) flush();
+  end(code: number, thrown?: Error, bySignal = false): void {
     // Convert the error's fields to strings. A program can put any value in them, and only cloneable data can
     // be sent to the other thread.
     const text = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
@@ -297,6 +302,7 @@ export class NodeProcess {
         message: text(thrown.message),
         stack: realStackOf({ stack: text(thrown.stack ?? thrown.message) }),
       },
+      bySignal,
     );
     this.isOver = true;
   }
@@ -392,7 +398,6 @@ export function takeTurns<Result>(
       hadActivity = false;
       if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
       try {
-        for (const work of running?.onIdle.splice(0) ?? []) work();
         running = null;
         onTurn();
         const step = turns.next();
@@ -417,6 +422,7 @@ export function installTurns(): void {
   Object.assign(timers, { setImmediate: soon });
   thread.on('uncaughtException', (error) => running?.onUncaught(error));
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
+  thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));
   thread.removeAllListeners('warning');
   thread.setSourceMapsEnabled(true);
 }

@@ -1,5 +1,11 @@
-/** The `process` and `console` objects of a simulated process. */
+/**
+ * The `process` and `console` objects of a simulated process. Where Node's JavaScript checks the arguments of a
+ * method, each process has its own instance of that code, over replacements for the native methods.
+ *
+ * Every process runs as the unprivileged user `node`, and reports constant figures for memory and CPU time.
+ */
 import { Console } from 'node:console';
+import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import { constants } from 'node:os';
 import thread, { nextTick } from 'node:process';
@@ -7,19 +13,74 @@ import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
+import type { TaskCalls } from './children/tasks.ts';
 import { loopOf } from './event_loop.ts';
-import { instantiateBuiltin } from './internals.ts';
-import { fileError } from './fs/errors.ts';
-import { Exit, type NodeProcess } from './process.ts';
+import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
+import { type ActiveHandle, type Callback, currentOrNone, Exit, type NodeProcess, notSimulatedStub } from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 
-/**
- * Delivers a signal to a simulated process. Call it only while that process is the current one (see
- * process.ts).
- */
-export function signal(process: NodeProcess, name: NodeJS.Signals): void {
-  const number = constants.signals[name];
-  if (name === 'SIGKILL' || !process.api.emit(name, name, number)) process.end(128 + number);
+const { codes } = requireInternal('internal/errors') as {
+  readonly codes: Record<
+    'ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET' | 'ERR_INVALID_ARG_TYPE',
+    new (...args: unknown[]) => Error
+  >;
+};
+const { validateBoolean, validateInteger } = requireInternal('internal/validators') as Record<
+  'validateBoolean' | 'validateInteger',
+  Callback
+>;
+const { errno, signals } = constants;
+const { natives } = internalBinding('builtins') as { readonly natives: object };
+
+const execPath = '/usr/bin/node';
+const userId = 1000;
+/** The users and groups that exist, besides `node`. */
+const otherUsers = ['root', 'nobody', 'nogroup'];
+const rssBytes = 2 ** 26;
+/** The signals that do not end a Node process that has no listener for them. */
+const harmlessSignals = new Set(['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH', 'SIGXFSZ']);
+const resourceNames: Readonly<Record<ActiveHandle['what'], string | undefined>> = {
+  timer: undefined,
+  socket: 'TCPSocketWrap',
+  server: 'TCPServerWrap',
+  operation: 'FSReqCallback',
+  pipe: 'PipeWrap',
+  'child process': 'ProcessWrap',
+  thread: 'MessagePort',
+  'message port': 'MessagePort',
+};
+
+const startHooks: ((process: NodeProcess) => void)[] = [];
+
+/** Calls `hook` for each program's process once its `process` object is complete, before its code runs. */
+export function onProcessStart(hook: (process: NodeProcess) => void): void {
+  startHooks.push(hook);
+}
+
+/** Returns a signal's name, or undefined for 0. */
+export function signalNameOf(number: number): string | undefined {
+  return Object.entries(signals).find(([, each]) => each === number)?.[0];
+}
+
+/** Runs the listeners of a signal, or else takes its default action. The process must be the current one. */
+export function handleSignal(process: NodeProcess, number: number): void {
+  const name = signalNameOf(number) ?? '';
+  if (name !== 'SIGKILL' && (process.api.emit(name, name, number) || harmlessSignals.has(name))) return;
+  process.end(128 + number, undefined, true);
+}
+
+/** kill(2). Returns 0 or a negative error number. */
+function sendSignal(process: NodeProcess, pid: number, number: number): number {
+  const name = signalNameOf(number);
+  if (number !== 0 && name === undefined) return -errno.EINVAL;
+  const { api, spec } = process;
+  if (pid !== spec.pid || name === undefined || name === 'SIGSTOP' || spec.child?.thread !== undefined)
+    return process.remote<TaskCalls>().call.signal(pid, number) ? 0 : -errno.ESRCH;
+  // A signal to the process itself takes effect before the call returns.
+  if (name !== 'SIGKILL' && api.listenerCount(name) > 0) process.later(() => api.emit(name, name, number), 0);
+  else handleSignal(process, number);
+  if (process.isOver) throw new Exit();
+  return 0;
 }
 
 function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
@@ -30,63 +91,207 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
   return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
 }
 
+/** Like Node's, it converts values to strings, and accepts only plain properties. */
+function environmentOf(variables: Record<string, string>): NodeJS.ProcessEnv {
+  const set = (all: object, name: string | symbol, value: unknown): boolean => {
+    if (typeof name === 'symbol' || typeof value === 'symbol') throw new TypeError('Cannot convert a Symbol value to a string');
+    return name === '' || Reflect.set(all, name, String(value));
+  };
+  const defineProperty = (all: object, name: string | symbol, descriptor: PropertyDescriptor): boolean => {
+    const { get, set: setter, configurable, enumerable, writable } = descriptor as Readonly<Record<string, unknown>>;
+    if (configurable === true && enumerable === true && writable === true) return set(all, name, descriptor.value);
+    const problem =
+      (get ?? setter) === undefined
+        ? 'only accepts a configurable, writable, and enumerable data descriptor'
+        : 'does not accept an accessor(getter/setter) descriptor';
+    throw Object.assign(new TypeError(`'process.env' ${problem}`), { code: 'ERR_INVALID_OBJECT_DEFINE_PROPERTY' });
+  };
+  return new Proxy(variables, { set, defineProperty });
+}
+
+/** Defines a property whose value is created on first use. */
+function defineLazily(holder: object, name: string, make: () => unknown): void {
+  const set = (value: unknown): unknown => (Object.defineProperty(holder, name, { value, writable: true }), value);
+  Object.defineProperty(holder, name, { configurable: true, enumerable: true, get: () => set(make()), set });
+}
+
+function addExiting(process: NodeProcess): void {
+  const { api } = process;
+  let exitCode: number | undefined;
+  Object.defineProperty(api, 'exitCode', {
+    enumerable: true,
+    get: () => exitCode,
+    set(given: unknown) {
+      const code = typeof given === 'string' && given !== '' && !Number.isNaN(Number(given)) ? Number(given) : given;
+      if (code !== null && code !== undefined) validateInteger(code, 'code');
+      exitCode = (code ?? undefined) as number | undefined;
+    },
+  });
+  Object.assign(api, {
+    _exiting: false,
+    exit(...args: [code?: number]): never {
+      if (args.length > 0) api.exitCode = args[0];
+      process.exit(exitCode ?? 0);
+      throw new Exit();
+    },
+    reallyExit(code: unknown): never {
+      process.end(Number(code) || 0);
+      throw new Exit();
+    },
+    hasUncaughtExceptionCaptureCallback: () => process.captureUncaught !== null,
+    setUncaughtExceptionCaptureCallback(callback: unknown): void {
+      if (callback !== null && typeof callback !== 'function') throw new codes.ERR_INVALID_ARG_TYPE('fn', ['Function', 'null'], callback);
+      if (callback !== null && process.captureUncaught !== null) throw new codes.ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET();
+      process.captureUncaught = callback as Callback | null;
+    },
+  });
+}
+
+/** Adds the working directory, the umask, the user and `abort`. A worker thread can change none of them. */
+function addProcessState(process: NodeProcess): void {
+  const { api, spec } = process;
+  let folder = spec.child?.cwd ?? '/app';
+  let umask = 0o022;
+  const methods = {
+    cwd: () => folder,
+    chdir(to: string): void {
+      const fs = builtinOf(process, 'fs') as typeof NodeFs;
+      try {
+        // With the slash, a regular file gives ENOTDIR.
+        fs.statSync(`${to}/`);
+        folder = fs.realpathSync(to);
+      } catch (error) {
+        const message = (error as Error).message.replace(/, \w+ '.*/s, () => `, chdir '${folder}' -> '${to}'`);
+        throw Object.assign(error as Error, { message, syscall: 'chdir', path: folder, dest: to });
+      }
+    },
+    umask(mask: number | undefined): number {
+      const before = umask;
+      if (mask !== undefined) umask = mask & 0o777;
+      return before;
+    },
+    abort: () => sendSignal(process, spec.pid, (api.removeAllListeners('SIGABRT'), signals.SIGABRT)),
+  };
+  const isUnknown = (id: unknown): boolean => typeof id === 'string' && id !== 'node' && !otherUsers.includes(id);
+  const deny = (syscall: string): never => {
+    throw Object.assign(new Error('EPERM, Operation not permitted'), { errno: errno.EPERM, code: 'EPERM', syscall });
+  };
+  // Each returns the position of an unknown name, counted from 1.
+  const setter = (syscall: string) => (id: unknown) => isUnknown(id) ? 1 : id === userId || id === 'node' ? 0 : deny(syscall);
+  const credentials = {
+    implementsPosixCredentials: true,
+    ...Object.fromEntries(['setuid', 'seteuid', 'setgid', 'setegid'].map((name) => [name, setter(name)])),
+    setgroups: (groups: readonly unknown[]) => groups.findIndex(isUnknown) + 1 || deny('setgroups'),
+    initgroups: (_: unknown, group: unknown) => (isUnknown(group) ? 2 : deny('initgroups')),
+  };
+  const owns = spec.child?.thread === undefined ? 'does_own' : 'does_not_own';
+  instantiateBuiltin(`internal/bootstrap/switches/${owns}_process_state`, {
+    process: api,
+    bindings: { process_methods: methods, credentials },
+  });
+  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) Reflect.set(api, name, () => userId);
+  Object.assign(api, { getgroups: () => [userId] });
+}
+
+/** Adds the clocks, the figures of resource usage, `kill` and `loadEnvFile`. */
+function addMethods(process: NodeProcess, variables: Record<string, string>): void {
+  const { api } = process;
+  const hrtimeBuffer = new Uint32Array(3);
+  const noUsage = (values: Float64Array): unknown => values.fill(0);
+  const methods = {
+    hrtimeBuffer,
+    hrtime: () => hrtimeBuffer.set([0, Math.floor(process.nowNs / 1e9), process.nowNs % 1e9]),
+    cpuUsage: noUsage,
+    threadCpuUsage: noUsage,
+    resourceUsage: noUsage,
+    memoryUsage: (values: Float64Array) => values.set([rssBytes, rssBytes / 2, rssBytes / 4, 0, 0]),
+    rss: () => rssBytes,
+    _rawDebug: (text: string) => process.system.send.log('error', text),
+    loadEnvFile(path = '.env'): void {
+      const text = (builtinOf(process, 'fs') as typeof NodeFs).readFileSync(path, 'utf8');
+      Object.assign(variables, parseEnv(text), { ...variables });
+    },
+  };
+  const { wrapProcessMethods, hrtime, assert } = instantiateBuiltin('internal/process/per_thread', {
+    process: api,
+    bindings: { process_methods: methods },
+  }) as Record<'wrapProcessMethods' | 'hrtime' | 'assert', Callback>;
+  Object.assign(api, wrapProcessMethods(methods), {
+    hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
+    uptime: () => process.uptimeMs / 1000,
+    availableMemory: () => 2 ** 31,
+    constrainedMemory: () => 0,
+    _kill: (pid: unknown, number: number) => sendSignal(process, Number(pid), number),
+    getActiveResourcesInfo: () => [
+      ...[...process.activeHandles].flatMap(({ what }) => resourceNames[what] ?? []),
+      ...process.own(loopOf).resources,
+    ],
+    _getActiveHandles: () => [],
+    _getActiveRequests: () => [],
+    ...('assert' in thread && { assert }),
+    ...('execve' in thread && { execve: notSimulatedStub('process.execve') }),
+    ...('ref' in thread && { ref: Reflect.get(thread, 'ref') as unknown, unref: Reflect.get(thread, 'unref') as unknown }),
+  });
+  if ('internal/process/finalization' in natives)
+    defineLazily(api, 'finalization', () =>
+      (instantiateBuiltin('internal/process/finalization', { process: api }) as Record<'createFinalization', Callback>).createFinalization(),
+    );
+}
+
+function addWarnings(process: NodeProcess): void {
+  const { api } = process;
+  const { emitWarning } = instantiateBuiltin('internal/process/warning', { process: api }) as Record<'emitWarning', Callback>;
+  Object.assign(api, { emitWarning });
+  if (api.env?.['NODE_NO_WARNINGS'] === '1' || api.execArgv?.includes('--no-warnings') === true) return;
+  api.on('warning', (warning: unknown) => {
+    if (!(warning instanceof Error)) return;
+    const { code } = warning as NodeJS.ErrnoException;
+    process.system.send.log('warning', `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${String(warning)}`);
+  });
+}
+
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
 export function populateProcessApi(process: NodeProcess, { program, args, env }: ProgramOptions): void {
   const { api, spec } = process;
-  const { pid } = spec;
-  const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
-  const exit = (code = api.exitCode): never => {
-    process.exit(Number(code ?? 0));
-    throw new Exit();
-  };
+  const { child } = spec;
+  // A child has only the variables that its parent passes.
+  const variables = child === undefined ? { HOSTNAME: process.name, HOME: '/home', ...env } : { ...env };
   const { version, versions, release, features, config } = thread;
-  const memory = { rss: 2 ** 26, heapTotal: 2 ** 25, heapUsed: 2 ** 24, external: 0, arrayBuffers: 0 };
-  const hrtime = ([seconds, ns] = [0, 0]): number[] => {
-    const sinceNs = process.nowNs - seconds * 1e9 - ns;
-    return [Math.floor(sinceNs / 1e9), sinceNs % 1e9];
-  };
-  const fs = () => builtinOf(process, 'fs') as typeof NodeFs;
-  let folder = '/app';
-  api.on('warning', (warning) => process.system.send.log('warning', String(warning)));
+  // Each process has its own prototype, which programs may change.
+  const { process: constructor } = { process: class extends EventEmitter {} };
+  Object.setPrototypeOf(api, constructor.prototype);
   Object.assign(
     api,
     { version, versions, release, features, config, nextTick, platform: 'linux', arch: 'x64', title: 'node' },
     {
       [Symbol.toStringTag]: 'process',
-      env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, String(value)) }),
-      argv: ['/usr/bin/node', program, ...args],
-      execPath: '/usr/bin/node',
-      execArgv: [],
-      pid,
-      ppid: 1,
-      stdin: Readable.from([]),
+      env: environmentOf(variables),
+      argv: [execPath, ...(child?.isEval === true ? [] : [program]), ...args],
+      argv0: 'node',
+      execPath,
+      execArgv: [...(child?.execArgv ?? [])],
+      pid: spec.pid,
+      ppid: child?.parentPid ?? 1,
+      debugPort: 9229,
+      domain: null,
       stdout: outputOf(process, 1, 'info'),
       stderr: outputOf(process, 2, 'error'),
-      cwd: () => folder,
-      chdir: (to: string) => void (folder = fs().realpathSync(to)),
-      hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
-      uptime: () => process.uptimeMs / 1000,
-      memoryUsage: Object.assign(() => ({ ...memory }), { rss: () => memory.rss }),
-      cpuUsage: () => ({ user: 0, system: 0 }),
-      resourceUsage: () => Object.fromEntries(Object.keys(thread.resourceUsage()).map((name) => [name, 0])),
-      getActiveResourcesInfo: () => process.own(loopOf).resources,
-      umask: () => 0o022,
-      ...Object.fromEntries(['getuid', 'geteuid', 'getgid', 'getegid'].map((name) => [name, () => 1000])),
-      setSourceMapsEnabled: () => undefined,
-      getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
-      loadEnvFile: (path = '.env') =>
-        Object.assign(variables, parseEnv(fs().readFileSync(path, 'utf8')), { ...variables }),
-      emitWarning: (instantiateBuiltin('internal/process/warning', { process: api }) as NodeJS.Process)
-        .emitWarning,
-      abort: () => exit(134),
-      exit,
-      kill(target: number, name: NodeJS.Signals | 0 = 'SIGTERM'): boolean {
-        if (target !== pid) throw fileError('ESRCH', 'kill');
-        if (name !== 0) process.later(() => signal(process, name), 0);
-        return true;
+      openStdin: () => (Reflect.get(api, 'stdin') as Readable).resume(),
+      sourceMapsEnabled: false,
+      setSourceMapsEnabled(isEnabled: unknown): void {
+        validateBoolean(isEnabled, 'val');
+        Object.assign(api, { sourceMapsEnabled: isEnabled });
       },
+      getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
     },
   );
+  defineLazily(api, 'stdin', () => Object.assign(Readable.from([]), { fd: 0 }));
+  defineLazily(api, 'allowedNodeEnvironmentFlags', () => thread.allowedNodeEnvironmentFlags);
+  addMethods(process, variables);
+  addExiting(process);
+  addProcessState(process);
+  addWarnings(process);
+  for (const hook of startHooks) hook(process);
 }
 
 /**
@@ -126,4 +331,11 @@ export function consoleOf(process: NodeProcess): object {
 export function installProcessObject(): void {
   defineBuiltin('process', (process) => process.api);
   defineBuiltin('console', (process) => process.own(consoleOf));
+  // Node's shared modules warn through the thread's own `process`. They emit most warnings only once per thread,
+  // so passing those on would make a run depend on earlier runs.
+  const emitWarning = (warning: unknown): void => {
+    const api = currentOrNone()?.api as Partial<NodeJS.Process> | undefined;
+    if (warning instanceof Error && warning.name === 'MaxListenersExceededWarning') api?.emitWarning?.(warning);
+  };
+  Object.assign(thread, { emitWarning });
 }

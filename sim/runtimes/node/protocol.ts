@@ -10,6 +10,8 @@
  * the simulation still sees all calls in program order.
  */
 
+import type { PortMessage } from './children/ports.ts';
+
 declare const argumentTypes: unique symbol;
 
 /** The id of a callback that a process has registered in the worker thread. */
@@ -46,6 +48,25 @@ export type Executable =
     })
   | { readonly builtIn: string };
 
+/** What a child process or a worker thread inherits, besides its program and environment. */
+export interface ChildSetup {
+  readonly cwd: string;
+  readonly execArgv: readonly string[];
+  readonly parentPid: number;
+  /** Whether its code was given on the command line, so that `argv` has no script. */
+  readonly isEval: boolean;
+  /** The ports behind its descriptors, by descriptor. */
+  readonly pipes: readonly (number | undefined)[];
+  /** Set for a worker thread. */
+  readonly thread?: {
+    readonly id: number;
+    readonly name: string;
+    readonly parentPort: number;
+    readonly errorPort: number;
+    readonly inheritance: PortMessage;
+  };
+}
+
 /** What the worker needs to create a process. */
 export interface ProcessSpec {
   /** The id of the run that the process belongs to. */
@@ -55,18 +76,24 @@ export interface ProcessSpec {
   readonly pid: number;
   readonly randomPath: string;
   readonly executable: Executable;
+  readonly child?: ChildSetup | undefined;
   /** What the run's recorder wants to know, if it has one. */
   readonly capture?: 'sources' | 'messages' | undefined;
 }
 
 /**
- * The event that makes a process run: its start, one of its callbacks, SIGTERM, or the end of
- * SIGTERM's grace period.
+ * The event that makes a process run: its start, one of its callbacks, a signal, the end of SIGTERM's grace
+ * period, or the end of an `Atomics.wait` in which it suspended its last turn.
  */
 export type TurnEvent =
   | readonly ['start', ProcessSpec]
   | readonly ['callback', number, ...unknown[]]
-  | readonly ['terminate' | 'graceExpired'];
+  | readonly ['signal', number]
+  | readonly ['graceExpired']
+  | readonly ['wake', 'ok' | 'timed-out'];
+
+/** What a process knows of the world during a turn: its machine's clocks, and the trace event that caused the turn. */
+export type TurnContext = readonly [nowNs: number, wallMs: number, cause: number];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
@@ -77,7 +104,7 @@ export interface WorkerCalls {
   /**
    * Runs a process until its event loop is idle. Returns the queued system calls that it has not sent yet.
    */
-  turn(process: number, nowNs: number, wallMs: number, event: TurnEvent): NamedCall[];
+  turn(process: number, context: TurnContext, event: TurnEvent): NamedCall[];
   /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
   closeSession(session: number): void;

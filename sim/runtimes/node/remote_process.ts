@@ -6,6 +6,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/process.ts';
 import {
   type CallbackId,
+  type ChildSetup,
   dispatch,
   type Executable,
   type NamedCall,
@@ -19,6 +20,9 @@ let processCount = 0;
 /** The handle of a process whose code runs in the worker. */
 export class RemoteProcess implements WorldCalls {
   readonly host: ProcessHost;
+  /** Whether it is a worker thread that waits in `Atomics.wait`. Its events wait too. */
+  isBlocked = false;
+  private readonly deferred: (() => void)[] = [];
   private readonly id = ++processCount;
   private readonly session: WorkerSession;
   private calls: object = {};
@@ -33,7 +37,8 @@ export class RemoteProcess implements WorldCalls {
    * Starts the process and runs it until its event loop is idle. `calls` are the system calls that it can
    * make.
    */
-  start(executable: Executable, calls: object): void {
+  start(executable: Executable, calls: object, child?: ChildSetup): void {
+    if (child?.thread !== undefined) this.session.borrowThread(this.id);
     const { name, pid, machine } = this.host;
     const { recorder } = this.host.world;
     this.calls = calls;
@@ -44,6 +49,7 @@ export class RemoteProcess implements WorldCalls {
       pid,
       randomPath: this.host.forkRandom().path,
       executable,
+      child,
       capture:
         recorder === null
           ? undefined
@@ -67,10 +73,27 @@ export class RemoteProcess implements WorldCalls {
   }
 
   turn(...event: TurnEvent): void {
+    if (this.isBlocked) return this.whenUnblocked(() => this.turn(...event));
     const { host } = this;
-    this.apply(
-      this.session.turn(this, this.id, host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs)), event),
-    );
+    const context = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs)), host.machine.cause] as const;
+    this.apply(this.session.turn(this, this.id, context, event));
+  }
+
+  /** Runs `work` now, or after the thread has been woken. */
+  whenUnblocked(work: () => void): void {
+    if (this.isBlocked) this.deferred.push(work);
+    else work();
+  }
+
+  /** Continues the turn that the thread suspended, and then handles the events that have waited. */
+  wake(result: 'ok' | 'timed-out'): void {
+    this.isBlocked = false;
+    this.turn('wake', result);
+    while (this.canRun && this.deferred.length > 0) this.deferred.shift()?.();
+  }
+
+  private get canRun(): boolean {
+    return !this.isBlocked && !this.host.hasEnded;
   }
 
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown {

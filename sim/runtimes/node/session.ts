@@ -3,6 +3,8 @@
  * their own, because replacing the clock, the sockets and the error handlers would break a test runner. All
  * runs share one worker, so that code is compiled once. Each run has a session in the worker, and several
  * sessions can be open at the same time.
+ *
+ * A program's own worker threads can block, so each borrows a further real thread while it runs.
  */
 import { Session as InspectorSession } from 'node:inspector';
 import { MessageChannel, type Worker } from 'node:worker_threads';
@@ -37,7 +39,7 @@ class WorkerThread {
   private timeoutMs = prepareMsMax;
   private inspector: InspectorSession | null = null;
 
-  constructor() {
+  constructor(isDebugged = false) {
     const { port1, port2 } = new MessageChannel();
     const shared = new Int32Array(new SharedArrayBuffer(12));
     this.worker = startThread('program', {
@@ -59,7 +61,7 @@ class WorkerThread {
       // This empty call blocks until the worker is ready, so that the worker's startup does not count against
       // the first program's time limit.
       worker.release([]);
-      if (this.inspectPort !== undefined) awaitDebugger(worker, this.inspectPort);
+      if (isDebugged && this.inspectPort !== undefined) awaitDebugger(worker, this.inspectPort);
     });
   }
 
@@ -147,12 +149,18 @@ function awaitDebugger(worker: WorkerCalls, port: string): void {
 
 let sharedThread: WorkerThread | null = null;
 let sessionCount = 0;
+/** Real threads that no program's worker thread is using. They keep their compiled code. */
+const spareThreads: WorkerThread[] = [];
+const spareThreadsMax = 8;
+/** Each takes about 50 MB. */
+const borrowedThreadsMax = 64;
 
 /**
  * Makes the next run start a new worker, in which no program has run. Does nothing while a run is open, or
  * under a debugger, which is attached to this worker.
  */
 export function retireWorker(): void {
+  for (const thread of spareThreads.splice(0)) thread.retire();
   if (sharedThread?.openSessions === 0 && process.env['DETCD_INSPECT'] === undefined) sharedThread.retire();
 }
 
@@ -163,7 +171,11 @@ export function retireWorker(): void {
 export class WorkerSession {
   readonly id = ++sessionCount;
   private readonly thread = (sharedThread =
-    sharedThread?.isTerminated === false ? sharedThread : new WorkerThread());
+    sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(true));
+  /** The real threads of the programs' worker threads, by process id. */
+  private readonly borrowed = new Map<number, WorkerThread>();
+  /** Those whose worker thread has ended. One may still be blocked, or in the middle of its last turn. */
+  private readonly returned: WorkerThread[] = [];
   private isClosed = false;
 
   constructor() {
@@ -178,7 +190,26 @@ export class WorkerSession {
   /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */
   turn(served: WorldCalls, ...args: Parameters<WorkerCalls['turn']>): ReturnType<WorkerCalls['turn']> {
     if (this.isClosed) throw new UsageError('this run cannot continue: it is closed.');
-    return this.thread.call(turnMsMax, (worker) => worker.turn(...args), served);
+    const thread = this.borrowed.get(args[0]) ?? this.thread;
+    return thread.call(turnMsMax, (worker) => worker.turn(...args), served);
+  }
+
+  /** Gives a process that has not run yet a real thread to itself. Throws UsageError if there are too many. */
+  borrowThread(process: number): void {
+    if (this.borrowed.size >= borrowedThreadsMax)
+      throw new UsageError(`the programs run more than ${borrowedThreadsMax} worker threads at once: use smaller pools.`);
+    this.recycle();
+    this.borrowed.set(process, spareThreads.pop() ?? new WorkerThread());
+  }
+
+  private recycle(): void {
+    for (const thread of this.returned.splice(0)) {
+      if (thread.isTerminated) continue;
+      // Any call but a wake-up ends a thread that is blocked, and has no other effect then.
+      thread.call(turnMsMax, (worker) => (worker.release([]), worker.closeSession(this.id)));
+      if (spareThreads.length < spareThreadsMax) spareThreads.push(thread);
+      else thread.retire();
+    }
   }
 
   /**
@@ -186,11 +217,16 @@ export class WorkerSession {
    * to the worker.
    */
   release(process: number): void {
-    this.thread.ended.push(process);
+    const thread = this.borrowed.get(process);
+    this.borrowed.delete(process);
+    if (thread === undefined) this.thread.ended.push(process);
+    else this.returned.push(thread);
   }
 
   /** Frees all of the session's processes. It may be called more than once. */
   close(): void {
+    for (const process of this.borrowed.keys()) this.release(process);
+    this.recycle();
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
     this.thread.openSessions--;

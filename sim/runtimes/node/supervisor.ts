@@ -3,6 +3,7 @@
  * program connects to an address where nothing ever listens. Otherwise a run with a wrong address would pass
  * without testing anything.
  */
+import { constants } from 'node:os';
 import { nsPerSecond } from '../../../core/limits.ts';
 import { isAnnotation } from '../../faults/schedule.ts';
 import { formatUserFrames, locate } from '../../run/location.ts';
@@ -16,8 +17,9 @@ import {
 import type { ServiceContext } from '../../run/service.ts';
 import { tcpOf } from '../../run/tcp_bridge.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
+import { Task } from './children/tasks.ts';
 import type { Executable } from './protocol.ts';
-import { RemoteProcess } from './remote_process.ts';
+import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
 /**
@@ -63,16 +65,30 @@ export class NodeRuntime implements Runtime {
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
+    const task = new Task(host, (child, executable, setup) => child.process.start(executable, this.callsOf(child), setup));
+    const { process } = task;
+    process.start(this.executable, { ...this.callsOf(task), ...createCalls?.(process) });
+    return {
+      onTerminate: () => process.turn('signal', constants.signals.SIGTERM),
+      onGraceExpired: () => process.turn('graceExpired'),
+    };
+  }
+
+  /** Creates the system calls of the supervised process, or of one of its children or threads. */
+  private callsOf(task: Task): object {
+    const { host, process } = task;
     const bootNs = host.world.scheduler.nowNs;
-    const process = new RemoteProcess(host);
-    const calls = createSystemCalls(process, (text, options) => host.log(text, options));
+    const own = createSystemCalls(process, (text, options) => host.log(text, options));
+    const calls = { ...own, ...task.createCalls(own) };
     const supervisor: Supervisor = {
-      exit: (code, thrown) => {
+      exit: (given, thrown, bySignal = false) => {
+        const code = task.isThread ? given : given & 255;
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
-        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
-        if (!this.mayFail && !host.isTerminating)
+        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit code
+        // is its parent's concern.
+        if (!this.mayFail && !host.isTerminating && (task.parent === null || thrown !== undefined))
           reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
-        host.exit(code);
+        task.end(code, bySignal);
       },
       unreachable: (name, port, ...rest) => {
         const address = port === null ? name : `${name}:${port}`;
@@ -81,11 +97,7 @@ export class NodeRuntime implements Runtime {
       },
       outlivedGrace: (handles) => logKill(host, handles),
     };
-    process.start(this.executable, { ...calls, ...supervisor, ...createCalls?.(process) });
-    return {
-      onTerminate: () => process.turn('terminate'),
-      onGraceExpired: () => process.turn('graceExpired'),
-    };
+    return { ...calls, ...supervisor };
   }
 
   /**

@@ -26,9 +26,9 @@ export interface Located {
 export interface Supervisor {
   /**
    * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
-   * ended it, if any.
+   * ended it, if any. If `bySignal`, the code is 128 plus the signal's number.
    */
-  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>): void;
+  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>, bySignal?: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.
@@ -120,9 +120,9 @@ function timerCalls(process: RemoteProcess) {
   const armed = new Set<CallbackId>();
   return {
     post: (callback: CallbackId, delayNs: number): void => host.post(() => process.invoke(callback), delayNs),
-    setTimer(callback: CallbackId, delayNs: number): void {
+    setTimer(callback: CallbackId, delayNs: number, cause: number): void {
       armed.add(callback);
-      host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));
+      host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback), cause);
     },
     clearTimer: (callback: CallbackId): void => void armed.delete(callback),
   };

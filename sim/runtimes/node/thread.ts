@@ -7,12 +7,15 @@ import { workerData } from 'node:worker_threads';
 import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installDeterministicApis } from './nondeterminism.ts';
 import { loopOf } from './event_loop.ts';
+import { installAtomics } from './children/atomics.ts';
+import { installChildProcesses } from './children/child_process.ts';
+import { installWorkerThreads } from './children/worker_threads.ts';
 import { Channel } from './channel.ts';
 import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
 import { installFs } from './fs/module.ts';
-import { installProcessObject, signal } from './process_object.ts';
-import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
+import { handleSignal, installProcessObject } from './process_object.ts';
+import { current, currentOrNone, Exit, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
 import { startWorkload } from './workload_client.ts';
@@ -52,15 +55,14 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
     compile: (file, options) => outsideProcesses(() => checkProgram(file, options)),
     openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
-    turn(id, nowNs, wallMs, event) {
+    turn(id, context, event) {
       if (event[0] === 'start') {
         switchTo(null);
-        processes.set(id, new NodeProcess(event[1], nowNs, channel.other));
+        processes.set(id, new NodeProcess(event[1], context[0], channel.other));
       }
       const process = processes.get(id) as NodeProcess;
       switchTo(process);
-      process.nowNs = nowNs;
-      process.wallMs = wallMs;
+      [process.nowNs, process.wallMs, process.cause] = context;
       return takeTurns(
         runOrExit(process, () => handle(process, event, builtIn)),
         heartbeat,
@@ -93,6 +95,23 @@ function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, Nam
   return process.takeBatch();
 }
 
+/**
+ * Ends the current turn of a program's worker thread in the middle of its code, and blocks this real thread until
+ * the next call. If that is not the wake-up, the worker thread has been ended.
+ */
+function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
+  const process = current();
+  if (process.isOver) throw new Exit();
+  const [name, args] = channel.suspend(process.takeBatch());
+  const [, context, event] = args as Parameters<WorkerCalls['turn']>;
+  if (name !== 'turn' || event[0] !== 'wake') {
+    process.isOver = true;
+    throw new Exit();
+  }
+  [process.nowNs, process.wallMs, process.cause] = context;
+  return event[1];
+}
+
 function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtensions['builtIn']): void {
   switch (event[0]) {
     case 'callback':
@@ -103,8 +122,10 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
       if (executable.isWorkload === true) return startWorkload(process, executable);
       return void startProgram(process, executable);
     }
-    case 'terminate':
-      return signal(process, 'SIGTERM');
+    case 'signal':
+      return handleSignal(process, event[1]);
+    case 'wake':
+      throw new Error('internal error: a thread was woken that does not wait');
     case 'graceExpired':
       return process.system.send.outlivedGrace(
         [...process.activeHandles].map(({ what, createdAt: made }) => ({
@@ -136,6 +157,9 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installFs();
   installSockets();
   installCalls(extensions.describeGrpc);
+  installChildProcesses();
+  installWorkerThreads();
+  installAtomics(() => suspendTurn(channel));
   channel.served = createCalls(channel, extensions);
   installModules();
   return channel.serve();
