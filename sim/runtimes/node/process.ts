@@ -125,6 +125,8 @@ export class NodeProcess {
   keepsContext = false;
   /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
+  /** See `process.setUncaughtExceptionCaptureCallback`. */
+  captureUncaught: Callback | null = null;
   isOver = false;
   /** Set in a worker thread, whose uncaught error goes to its parent instead of failing the run. */
   onFatalError: ((error: unknown) => void) | null = null;
@@ -168,7 +170,7 @@ export class NodeProcess {
   }
 
   private located(call: NamedCall): NamedCall {
-    return this.spec.capture === 'sources' ? withCallSite(call, (error) => String(error.stack)) : call;
+    return this.spec.capture === 'sources' ? withCallSite(call, realStackOf) : call;
   }
 
   takeBatch(): NamedCall[] {
@@ -243,7 +245,8 @@ export class NodeProcess {
     if (this.isOver) return;
     try {
       this.api.emit('uncaughtExceptionMonitor', error, origin);
-      if (!this.api.emit('uncaughtException', error, origin)) this.fail(1, error);
+      if (this.captureUncaught !== null) this.captureUncaught(error);
+      else if (!this.api.emit('uncaughtException', error, origin)) this.fail(1, error);
     } catch (handlerError) {
       // Node emits no 'exit' event after an error in the handler itself.
       this.api._exiting = true;

@@ -13,6 +13,8 @@ import { installWorkerThreads } from './children/worker_threads.ts';
 import { Channel } from './channel.ts';
 import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
+import { installHostAccess } from './host_access.ts';
+import { installInstrumentation } from './instrumentation.ts';
 import { installFs } from './fs/module.ts';
 import { handleSignal, installProcessObject } from './process_object.ts';
 import { current, currentOrNone, Exit, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
@@ -161,6 +163,8 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installWorkerThreads();
   installAtomics(() => suspendTurn(channel));
   channel.served = createCalls(channel, extensions);
+  installInstrumentation();
+  installHostAccess();
   installModules();
   return channel.serve();
 }
