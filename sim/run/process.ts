@@ -20,7 +20,8 @@ import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
 import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
-import { type TcpAddress, TcpSockets } from '../world/tcp.ts';
+import type { SocketAddress } from '../world/ports.ts';
+import { TcpSockets } from '../world/tcp.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
@@ -271,7 +272,12 @@ export class ProcessHost {
   }
 
   /** @internal */
-  onTransfer(local: TcpAddress, remote: TcpAddress, direction: 'write' | 'read', bytes: Uint8Array): void {
+  onTransfer(
+    local: SocketAddress,
+    remote: SocketAddress,
+    direction: 'write' | 'read',
+    bytes: Uint8Array,
+  ): void {
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }

@@ -19,7 +19,6 @@ import { installFs } from './fs/module.ts';
 import { handleSignal, installProcessObject } from './process_object.ts';
 import { current, currentOrNone, Exit, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
-import { installSockets } from './sockets.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -139,7 +138,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
 }
 
 /**
- * Installs the simulated versions of Node's random, socket, HTTP and global APIs, and then serves calls from
+ * Installs the simulated versions of Node's random, HTTP and global APIs, and then serves calls from
  * the simulation's thread forever.
  */
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
@@ -157,7 +156,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installDeterministicApis();
   installProcessObject();
   installFs();
-  installSockets();
   installCalls(extensions.describeGrpc);
   installChildProcesses();
   installWorkerThreads();
