@@ -4,9 +4,8 @@
  */
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
 import { inspect } from 'node:util';
-import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isolateSetting, reach } from './isolation.ts';
-import { type Callback, type NodeProcess, notSimulatedStub } from './process.ts';
+import type { Callback, NodeProcess } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
@@ -47,6 +46,9 @@ const companions: Readonly<Record<string, readonly string[]>> = {
   http2: ['tls'],
   tls: ['net'],
   net: ['stream'],
+  child_process: ['net'],
+  cluster: ['net'],
+  worker_threads: ['stream'],
   zlib: ['stream'],
   stream: ['events'],
   'dns/promises': ['dns'],
@@ -91,7 +93,7 @@ export function reachBuiltin(process: NodeProcess, name: string): object {
 
 function sharedBuiltin(process: NodeProcess, name: string): object {
   const real = reachBuiltin(process, name);
-  const overrides = overridesFor(name, real);
+  const overrides = {};
   for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
   if (Object.keys(overrides).length === 0) return real;
   const members = {
@@ -99,28 +101,4 @@ function sharedBuiltin(process: NodeProcess, name: string): object {
     ...Object.getOwnPropertyDescriptors(overrides),
   };
   return Object.create(Object.getPrototypeOf(real), members);
-}
-
-const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
-
-/** Returns the exports that replace the real ones in a program's copy of a built-in module. */
-function overridesFor(name: string, real: object): object {
-  const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
-    Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
-  switch (name) {
-    case 'child_process':
-      return refused(ownMachine);
-    case 'cluster':
-      return refused(ownMachine, ['fork']);
-    case 'worker_threads':
-      return {
-        ...refused(msg('node/advice-main-thread', 'do that work in the main thread'), ['Worker']),
-        isMainThread: true,
-        threadId: 0,
-        parentPort: null,
-        workerData: null,
-      };
-    default:
-      return {};
-  }
 }

@@ -301,10 +301,6 @@ function stampWithMachinesTime(): void {
 
 export function installDeterministicApis(): void {
   stampWithMachinesTime();
-  Object.assign(globalThis, { BroadcastChannel: notSimulatedStub('BroadcastChannel') });
-  Object.assign(Atomics, {
-    waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
-  });
   installSeededCrypto();
   installThreadPool();
   installRandom();

@@ -362,16 +362,6 @@ describe('errors are reported', () => {
     ['a.js', 'process.exit(3)', { ...failure, messageId: 'node/error-exit', fields: { code: 3 } }],
     [
       'a.js',
-      `try { require('child_process').exec('ls') } catch {}`,
-      { ...unsimulated, fields: { api: 'child_process.exec' }, location },
-    ],
-    [
-      'a.js',
-      `new (require('worker_threads').Worker)('x')`,
-      { ...unsimulated, fields: { api: 'worker_threads.Worker' }, location },
-    ],
-    [
-      'a.js',
       `require('net').connect(5432).on('error', () => {})`,
       { ...unsimulated, fields: { address: 'localhost:5432' }, location },
     ],
