@@ -22,9 +22,7 @@ import {
   awaitRealWork,
   replace,
   markActivity,
-  notSimulatedStub,
 } from './process.ts';
-import { msg } from '../../base/message.ts';
 import { overrideBuiltin } from './builtins.ts';
 import { installBuffers } from './determinism/buffers.ts';
 import { installSeededCrypto } from './determinism/crypto.ts';

@@ -200,6 +200,9 @@ export function installWorkerThreads(): void {
     if (/^(?:get|start|cpu)/.test(name)) Reflect.set(Worker.prototype, name, notSimulatedStub(`Worker.${name}`));
   defineBuiltin('worker_threads', createModule);
   onProcessStart(reportErrorsToParent);
-  for (const value of [MessageChannel, MessagePort, BroadcastChannel])
-    Object.defineProperty(globalThis, value.name, { value, configurable: true, writable: true });
+  for (const [name, value] of Object.entries({ MessageChannel, MessagePort, BroadcastChannel })) {
+    // The bundler renames a class that has the name of a global.
+    Object.defineProperty(value, 'name', { value: name });
+    Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
+  }
 }
