@@ -130,6 +130,8 @@ export class NodeProcess {
   /** See `process.setUncaughtExceptionCaptureCallback`. */
   captureUncaught: Callback | null = null;
   isOver = false;
+  /** Set by work that would take an iteration of a real event loop, such as closing a handle. */
+  hasIterated = false;
   /** Set in a worker thread, whose uncaught error goes to its parent instead of failing the run. */
   onFatalError: ((error: unknown) => void) | null = null;
   private readonly delays: RandomStream;
@@ -270,9 +272,17 @@ export class NodeProcess {
     });
   }
 
+  /** Emits 'beforeExit'. */
+  announceExit(): void {
+    this.hasIterated = false;
+    this.api.emit('beforeExit', this.api.exitCode ?? 0);
+  }
+
   /** Exits because no handle keeps the process alive. */
   exitWhenIdle(): void {
-    if (this.isLoading) this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
+    // As in Node, 'beforeExit' is emitted again if its listeners have given the event loop any work.
+    if (this.hasIterated) this.later(() => undefined);
+    else if (this.isLoading) this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
     else this.exit(Number(this.api.exitCode ?? 0));
   }
 
@@ -366,6 +376,7 @@ export function markActivity(): void {
  */
 export function soon(work: Callback, ...args: unknown[]): NodeJS.Immediate {
   markActivity();
+  if (running !== null) running.hasIterated = true;
   return nextRound(() => {
     markActivity();
     work(...args);

@@ -246,7 +246,7 @@ function addWarnings(process: NodeProcess): void {
   api.on('warning', (warning: unknown) => {
     if (!(warning instanceof Error)) return;
     const { code } = warning as NodeJS.ErrnoException;
-    process.system.send.log('warning', `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${String(warning)}`);
+    process.system.send.log('warning', `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${Error.prototype.toString.call(warning)}`);
   });
 }
 

@@ -90,7 +90,7 @@ function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, Nam
   const loop = process.own(loopOf);
   const isIdle = (): boolean => (loop.updateHandle(), process.activeHandles.size === 0 && !process.isOver);
   yield { process, work };
-  if (isIdle()) yield { process, work: () => process.api.emit('beforeExit', process.api.exitCode ?? 0) };
+  if (isIdle()) yield { process, work: () => process.announceExit() };
   if (isIdle()) yield { process, work: () => process.exitWhenIdle() };
   loop.endTurn();
   return process.takeBatch();

@@ -44,6 +44,9 @@ const takesValue = /^(?:-[erpC]|-pe|--(?:eval|print|require|import|conditions|ti
 
 const isNode = (file: string): boolean => posix.basename(file) === 'node';
 
+/** Returns a file name for code that was given as text. Its syntax decides its format, not the project's `type`. */
+export const evalName = (source: string): string => `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
+
 /** Splits Node's command line into its own options, and the script with its arguments. */
 function parseCommandLine(words: readonly string[]): { execArgv: string[]; source: string | undefined; rest: string[] } {
   let at = 0;
@@ -81,7 +84,7 @@ class ProcessHandle implements ActiveHandle {
       return port === undefined ? (from === 1 || from === 2 ? from : 'ignore') : { port };
     };
     const env = Object.fromEntries(envPairs.map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]));
-    const entry = posix.resolve(folder, source === undefined ? (rest.shift() as string) : '[eval]');
+    const entry = posix.resolve(folder, source === undefined ? (rest.shift() as string) : evalName(source));
     const onEvent = process.bound((...event: ChildEvent) => {
       if (event[0] !== 'exit') return;
       this.close();

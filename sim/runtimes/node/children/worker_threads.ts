@@ -13,6 +13,7 @@ import { requireInternal } from '../internals.ts';
 import { childProgram } from '../modules.ts';
 import { type ActiveHandle, current, type NodeProcess, notSimulatedStub, unavailableError } from '../process.ts';
 import { onProcessStart } from '../process_object.ts';
+import { evalName } from './child_process.ts';
 import { BroadcastChannel, MessageChannel, MessagePort, openPort, pack, receiveMessageOnPort, unpack } from './message_port.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from './tasks.ts';
@@ -52,7 +53,7 @@ function threadOf({ spec }: NodeProcess) {
 
 /** Returns the path and, if the script is not a file, its text. */
 function scriptOf(given: unknown, isEval: boolean): { entry: string; source?: string } {
-  if (isEval) return { entry: posix.resolve('[worker eval]'), source: String(given) };
+  if (isEval) return { entry: posix.resolve(evalName(String(given))), source: String(given) };
   if (given instanceof URL && given.protocol === 'data:')
     return { entry: posix.resolve('[worker eval].mjs'), source: `await import(${JSON.stringify(given.href)});` };
   if (given instanceof URL) return { entry: fileURLToPath(given) };
