@@ -292,9 +292,11 @@ export class NodeProcess {
     this.api.exitCode = code;
     if (this.api._exiting !== true) {
       this.api._exiting = true;
-      const before = this.activeHandles.size;
+      // pino references its worker thread here, and then waits for it synchronously.
+      const count = (): number => [...this.activeHandles].filter(({ what }) => what !== 'thread').length;
+      const before = count();
       this.attempt(() => this.api.emit('exit', code));
-      if (this.activeHandles.size > before)
+      if (count() > before)
         this.system.send.log(
           'warning',
           "an 'exit' handler started a timer or a call, which will never complete",
