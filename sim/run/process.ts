@@ -217,7 +217,9 @@ export class ProcessHost {
     const label = process === undefined ? name : `thread${threadId}`;
     this.parent = parent;
     this.root = parent?.root ?? this;
-    this.randomLabel = [parent?.randomLabel ?? incarnation, ...(label === undefined ? [] : [label])].join('/');
+    this.randomLabel = [parent?.randomLabel ?? incarnation, ...(label === undefined ? [] : [label])].join(
+      '/',
+    );
     this.processName = process?.processName ?? name;
     this.pid = process?.pid ?? machine.allocatePid();
     process?.threads.add(this);

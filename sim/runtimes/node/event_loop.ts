@@ -95,7 +95,10 @@ export class EventLoop implements ActiveHandle {
   constructor(process: NodeProcess) {
     this.process = process;
     this.random = process.random.fork('lateness');
-    this.modules.set('internal/async_hooks', { ...asyncHooks, newAsyncId: () => firstTimerId + this.causes.push(process.cause) });
+    this.modules.set('internal/async_hooks', {
+      ...asyncHooks,
+      newAsyncId: () => firstTimerId + this.causes.push(process.cause),
+    });
     this.internal = this.load('internal/timers') as InternalTimers;
     this.timers = this.load('timers') as typeof timers;
     this.phases = this.internal.getTimerCallbacks(() => {

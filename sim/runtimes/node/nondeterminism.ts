@@ -15,14 +15,7 @@ import { parseArgs } from 'node:util';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
-import {
-  type Callback,
-  current,
-  currentOrNone,
-  awaitRealWork,
-  replace,
-  markActivity,
-} from './process.ts';
+import { type Callback, current, currentOrNone, awaitRealWork, replace, markActivity } from './process.ts';
 import { overrideBuiltin } from './builtins.ts';
 import { installBuffers } from './determinism/buffers.ts';
 import { installSeededCrypto } from './determinism/crypto.ts';

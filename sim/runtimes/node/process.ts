@@ -63,12 +63,14 @@ export interface Remote<Calls> {
  * The members of a program's `process` object that the runtime reads. They are optional because detcd's
  * built-in programs, such as the etcd gateway, do not have them.
  */
-export type ProcessApi = EventEmitter &
-  { _exiting?: boolean } & Partial<Pick<NodeJS.Process, 'exitCode' | 'execArgv' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>>;
+export type ProcessApi = EventEmitter & { _exiting?: boolean } & Partial<
+    Pick<NodeJS.Process, 'exitCode' | 'execArgv' | 'cwd' | 'umask' | 'env' | 'argv' | 'stdout' | 'stderr'>
+  >;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
 export interface ActiveHandle {
-  readonly what: 'timer' | 'socket' | 'server' | 'operation' | 'pipe' | 'child process' | 'thread' | 'message port';
+  readonly what:
+    'timer' | 'socket' | 'server' | 'operation' | 'pipe' | 'child process' | 'thread' | 'message port';
   /** An error whose stack shows where the handle was created. */
   readonly createdAt?: Error | undefined;
 }
@@ -283,7 +285,8 @@ export class NodeProcess {
   exitWhenIdle(): void {
     // As in Node, 'beforeExit' is emitted again if its listeners have given the event loop any work.
     if (this.hasIterated) this.later(() => undefined);
-    else if (this.isLoading) this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
+    else if (this.isLoading)
+      this.exit(13, this.onFatalError === null ? new Error('a top-level await never settled') : undefined);
     else this.exit(Number(this.api.exitCode ?? 0));
   }
 

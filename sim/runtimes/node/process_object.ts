@@ -16,7 +16,14 @@ import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './children/tasks.ts';
 import { loopOf } from './event_loop.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
-import { type ActiveHandle, type Callback, currentOrNone, Exit, type NodeProcess, notSimulatedStub } from './process.ts';
+import {
+  type ActiveHandle,
+  type Callback,
+  currentOrNone,
+  Exit,
+  type NodeProcess,
+  notSimulatedStub,
+} from './process.ts';
 import type { ProgramOptions } from './protocol.ts';
 
 const { codes } = requireInternal('internal/errors') as {
@@ -38,7 +45,15 @@ const userId = 1000;
 const otherUsers = ['root', 'nobody', 'nogroup'];
 const rssBytes = 2 ** 26;
 /** The signals that do not end a Node process that has no listener for them. */
-const harmlessSignals = new Set(['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH', 'SIGXFSZ']);
+const harmlessSignals = new Set([
+  'SIGCHLD',
+  'SIGCONT',
+  'SIGPIPE',
+  'SIGURG',
+  'SIGUSR1',
+  'SIGWINCH',
+  'SIGXFSZ',
+]);
 const resourceNames: Readonly<Record<ActiveHandle['what'], string | undefined>> = {
   timer: undefined,
   socket: 'TCPSocketWrap',
@@ -94,24 +109,37 @@ function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
 /** Like Node's, it converts values to strings, and accepts only plain properties. */
 function environmentOf(variables: Record<string, string>): NodeJS.ProcessEnv {
   const set = (all: object, name: string | symbol, value: unknown): boolean => {
-    if (typeof name === 'symbol' || typeof value === 'symbol') throw new TypeError('Cannot convert a Symbol value to a string');
+    if (typeof name === 'symbol' || typeof value === 'symbol')
+      throw new TypeError('Cannot convert a Symbol value to a string');
     return name === '' || Reflect.set(all, name, String(value));
   };
   const defineProperty = (all: object, name: string | symbol, descriptor: PropertyDescriptor): boolean => {
-    const { get, set: setter, configurable, enumerable, writable } = descriptor as Readonly<Record<string, unknown>>;
-    if (configurable === true && enumerable === true && writable === true) return set(all, name, descriptor.value);
+    const {
+      get,
+      set: setter,
+      configurable,
+      enumerable,
+      writable,
+    } = descriptor as Readonly<Record<string, unknown>>;
+    if (configurable === true && enumerable === true && writable === true)
+      return set(all, name, descriptor.value);
     const problem =
       (get ?? setter) === undefined
         ? 'only accepts a configurable, writable, and enumerable data descriptor'
         : 'does not accept an accessor(getter/setter) descriptor';
-    throw Object.assign(new TypeError(`'process.env' ${problem}`), { code: 'ERR_INVALID_OBJECT_DEFINE_PROPERTY' });
+    throw Object.assign(new TypeError(`'process.env' ${problem}`), {
+      code: 'ERR_INVALID_OBJECT_DEFINE_PROPERTY',
+    });
   };
   return new Proxy(variables, { set, defineProperty });
 }
 
 /** Defines a property whose value is created on first use. */
 function defineLazily(holder: object, name: string, make: () => unknown): void {
-  const set = (value: unknown): unknown => (Object.defineProperty(holder, name, { value, writable: true }), value);
+  const set = (value: unknown): unknown => (
+    Object.defineProperty(holder, name, { value, writable: true }),
+    value
+  );
   Object.defineProperty(holder, name, { configurable: true, enumerable: true, get: () => set(make()), set });
 }
 
@@ -122,7 +150,8 @@ function addExiting(process: NodeProcess): void {
     enumerable: true,
     get: () => exitCode,
     set(given: unknown) {
-      const code = typeof given === 'string' && given !== '' && !Number.isNaN(Number(given)) ? Number(given) : given;
+      const code =
+        typeof given === 'string' && given !== '' && !Number.isNaN(Number(given)) ? Number(given) : given;
       if (code !== null && code !== undefined) validateInteger(code, 'code');
       exitCode = (code ?? undefined) as number | undefined;
     },
@@ -140,8 +169,10 @@ function addExiting(process: NodeProcess): void {
     },
     hasUncaughtExceptionCaptureCallback: () => process.captureUncaught !== null,
     setUncaughtExceptionCaptureCallback(callback: unknown): void {
-      if (callback !== null && typeof callback !== 'function') throw new codes.ERR_INVALID_ARG_TYPE('fn', ['Function', 'null'], callback);
-      if (callback !== null && process.captureUncaught !== null) throw new codes.ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET();
+      if (callback !== null && typeof callback !== 'function')
+        throw new codes.ERR_INVALID_ARG_TYPE('fn', ['Function', 'null'], callback);
+      if (callback !== null && process.captureUncaught !== null)
+        throw new codes.ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET();
       process.captureUncaught = callback as Callback | null;
     },
   });
@@ -161,7 +192,10 @@ function addProcessState(process: NodeProcess): void {
         fs.statSync(`${to}/`);
         folder = fs.realpathSync(to);
       } catch (error) {
-        const message = (error as Error).message.replace(/, \w+ '.*/s, () => `, chdir '${folder}' -> '${to}'`);
+        const message = (error as Error).message.replace(
+          /, \w+ '.*/s,
+          () => `, chdir '${folder}' -> '${to}'`,
+        );
         throw Object.assign(error as Error, { message, syscall: 'chdir', path: folder, dest: to });
       }
     },
@@ -172,12 +206,18 @@ function addProcessState(process: NodeProcess): void {
     },
     abort: () => sendSignal(process, spec.pid, (api.removeAllListeners('SIGABRT'), signals.SIGABRT)),
   };
-  const isUnknown = (id: unknown): boolean => typeof id === 'string' && id !== 'node' && !otherUsers.includes(id);
+  const isUnknown = (id: unknown): boolean =>
+    typeof id === 'string' && id !== 'node' && !otherUsers.includes(id);
   const deny = (syscall: string): never => {
-    throw Object.assign(new Error('EPERM, Operation not permitted'), { errno: errno.EPERM, code: 'EPERM', syscall });
+    throw Object.assign(new Error('EPERM, Operation not permitted'), {
+      errno: errno.EPERM,
+      code: 'EPERM',
+      syscall,
+    });
   };
   // Each returns the position of an unknown name, counted from 1.
-  const setter = (syscall: string) => (id: unknown) => isUnknown(id) ? 1 : id === userId || id === 'node' ? 0 : deny(syscall);
+  const setter = (syscall: string) => (id: unknown) =>
+    isUnknown(id) ? 1 : id === userId || id === 'node' ? 0 : deny(syscall);
   const credentials = {
     implementsPosixCredentials: true,
     ...Object.fromEntries(['setuid', 'seteuid', 'setgid', 'setegid'].map((name) => [name, setter(name)])),
@@ -230,23 +270,37 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
     _getActiveRequests: () => [],
     ...('assert' in thread && { assert }),
     ...('execve' in thread && { execve: notSimulatedStub('process.execve') }),
-    ...('ref' in thread && { ref: Reflect.get(thread, 'ref') as unknown, unref: Reflect.get(thread, 'unref') as unknown }),
+    ...('ref' in thread && {
+      ref: Reflect.get(thread, 'ref') as unknown,
+      unref: Reflect.get(thread, 'unref') as unknown,
+    }),
   });
   if ('internal/process/finalization' in natives)
     defineLazily(api, 'finalization', () =>
-      (instantiateBuiltin('internal/process/finalization', { process: api }) as Record<'createFinalization', Callback>).createFinalization(),
+      (
+        instantiateBuiltin('internal/process/finalization', { process: api }) as Record<
+          'createFinalization',
+          Callback
+        >
+      ).createFinalization(),
     );
 }
 
 function addWarnings(process: NodeProcess): void {
   const { api } = process;
-  const { emitWarning } = instantiateBuiltin('internal/process/warning', { process: api }) as Record<'emitWarning', Callback>;
+  const { emitWarning } = instantiateBuiltin('internal/process/warning', { process: api }) as Record<
+    'emitWarning',
+    Callback
+  >;
   Object.assign(api, { emitWarning });
   if (api.env?.['NODE_NO_WARNINGS'] === '1' || api.execArgv?.includes('--no-warnings') === true) return;
   api.on('warning', (warning: unknown) => {
     if (!(warning instanceof Error)) return;
     const { code } = warning as NodeJS.ErrnoException;
-    process.system.send.log('warning', `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${Error.prototype.toString.call(warning)}`);
+    process.system.send.log(
+      'warning',
+      `(node:${process.spec.pid}) ${code === undefined ? '' : `[${code}] `}${Error.prototype.toString.call(warning)}`,
+    );
   });
 }
 
@@ -335,7 +389,8 @@ export function installProcessObject(): void {
   // so passing those on would make a run depend on earlier runs.
   const emitWarning = (warning: unknown): void => {
     const api = currentOrNone()?.api as Partial<NodeJS.Process> | undefined;
-    if (warning instanceof Error && warning.name === 'MaxListenersExceededWarning') api?.emitWarning?.(warning);
+    if (warning instanceof Error && warning.name === 'MaxListenersExceededWarning')
+      api?.emitWarning?.(warning);
   };
   Object.assign(thread, { emitWarning });
 }

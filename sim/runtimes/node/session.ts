@@ -197,7 +197,9 @@ export class WorkerSession {
   /** Gives a process that has not run yet a real thread to itself. Throws UsageError if there are too many. */
   borrowThread(process: number): void {
     if (this.borrowed.size >= borrowedThreadsMax)
-      throw new UsageError(`the programs run more than ${borrowedThreadsMax} worker threads at once: use smaller pools.`);
+      throw new UsageError(
+        `the programs run more than ${borrowedThreadsMax} worker threads at once: use smaller pools.`,
+      );
     this.recycle();
     this.borrowed.set(process, spareThreads.pop() ?? new WorkerThread());
   }

@@ -65,7 +65,9 @@ export class NodeRuntime implements Runtime {
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
-    const task = new Task(host, (child, executable, setup) => child.process.start(executable, this.callsOf(child), setup));
+    const task = new Task(host, (child, executable, setup) =>
+      child.process.start(executable, this.callsOf(child), setup),
+    );
     const { process } = task;
     process.start(this.executable, { ...this.callsOf(task), ...createCalls?.(process) });
     return {

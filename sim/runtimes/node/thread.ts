@@ -17,7 +17,16 @@ import { installHostAccess } from './host_access.ts';
 import { installInstrumentation } from './instrumentation.ts';
 import { installFs } from './fs/module.ts';
 import { handleSignal, installProcessObject } from './process_object.ts';
-import { current, currentOrNone, Exit, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
+import {
+  current,
+  currentOrNone,
+  Exit,
+  locationOf,
+  NodeProcess,
+  formatCallSite,
+  takeTurns,
+  type Turn,
+} from './process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { startWorkload } from './workload_client.ts';
 

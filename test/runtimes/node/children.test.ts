@@ -7,13 +7,18 @@ import { processes } from '../../../sim/run/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
 
-it.each(['children.cjs', 'cluster.cjs', 'threads.cjs'])('%s prints what it prints in the real Node', (name) => {
-  const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-  const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
-  expect(violations).toEqual([]);
-  expect(lines).toEqual(execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'));
-  expect(exits).toMatchObject([{ code: 0 }]);
-});
+it.each(['children.cjs', 'cluster.cjs', 'threads.cjs'])(
+  '%s prints what it prints in the real Node',
+  (name) => {
+    const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
+    const { lines, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
+    expect(violations).toEqual([]);
+    expect(lines).toEqual(
+      execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
+    );
+    expect(exits).toMatchObject([{ code: 0 }]);
+  },
+);
 
 describe('a cluster under faults', () => {
   const files = {
@@ -53,7 +58,10 @@ it('threads that block and are killed with their process give the same run twice
       if (isMainThread) (new Worker(__filename, { workerData: shared }), setInterval(() => Atomics.notify(shared, 0), 300));
       else for (;;) console.log(Atomics.wait(shared, 0, 0, 200), Date.now(), Math.random());`,
   };
-  const request = { scenario: scenarioOf(files, { durationMs: 8000, nemesis: { faults: ['kill', 'pause', 'stop'] } }), seed: '1' };
+  const request = {
+    scenario: scenarioOf(files, { durationMs: 8000, nemesis: { faults: ['kill', 'pause', 'stop'] } }),
+    seed: '1',
+  };
   const { info } = runScenario(request);
   expect([info.verdict.violations, info.faultSchedule.length > 0]).toEqual([[], true]);
   expect(runScenario({ ...request, faultSchedule: info.faultSchedule }).info.digest).toBe(info.digest);
@@ -74,7 +82,8 @@ it('processes of one machine share its disk and ports, and can signal each other
 });
 
 it("a child's uncaught error fails the run, but its exit code does not", () => {
-  const spawning = (code: string) => simulated({ 'a.js': `require('child_process').spawn('node', ['-e', '${code}'])` }).violations;
+  const spawning = (code: string) =>
+    simulated({ 'a.js': `require('child_process').spawn('node', ['-e', '${code}'])` }).violations;
   expect(spawning('process.exit(2)')).toEqual([]);
   expect(spawning('null.x')).toMatchObject([{ id: 'process/no-failure', fields: { name: 'TypeError' } }]);
 });
@@ -83,14 +92,29 @@ it('starting another program is an error that the program can catch, and a warni
   const { lines, violations, info } = simulated({
     'a.js': `require('child_process').exec('git rev-parse HEAD', (error) => console.log(error.code))`,
   });
-  expect([lines, violations, info.warnings]).toMatchObject([['ENOENT'], [], [{ location: { file: 'a.js', line: 1 } }]]);
+  expect([lines, violations, info.warnings]).toMatchObject([
+    ['ENOENT'],
+    [],
+    [{ location: { file: 'a.js', line: 1 } }],
+  ]);
 });
 
 it.each([
-  [`require('child_process').fork('b.js').send('x', require('net').createServer().listen(7))`, /socket or a server/],
-  [`require('child_process').fork('b.js', { stdio: [0, require('fs').openSync('/tmp/log', 'w'), 2, 'ipc'] })`, /stdio/],
+  [
+    `require('child_process').fork('b.js').send('x', require('net').createServer().listen(7))`,
+    /socket or a server/,
+  ],
+  [
+    `require('child_process').fork('b.js', { stdio: [0, require('fs').openSync('/tmp/log', 'w'), 2, 'ipc'] })`,
+    /stdio/,
+  ],
   ['Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)', /Atomics.wait/],
 ])('%s is refused by name', (text, api) => {
-  const { violations } = simulated({ 'a.js': text, 'b.js': '' }, (program) => ({ machines: { a: program('a.js', { restart: 'never' }) } }));
-  expect(violations[0]).toMatchObject({ id: 'process/fully-simulated', fields: { api: expect.stringMatching(api) } });
+  const { violations } = simulated({ 'a.js': text, 'b.js': '' }, (program) => ({
+    machines: { a: program('a.js', { restart: 'never' }) },
+  }));
+  expect(violations[0]).toMatchObject({
+    id: 'process/fully-simulated',
+    fields: { api: expect.stringMatching(api) },
+  });
 });

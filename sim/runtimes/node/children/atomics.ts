@@ -17,7 +17,8 @@ function futexOf({ buffer, byteOffset, BYTES_PER_ELEMENT }: Words, index: unknow
 }
 
 /** Converts a timeout or a count as ECMAScript does: a missing one is infinite. */
-const limitOf = (given: unknown): number => (Number.isNaN(Number(given)) ? Infinity : Math.max(0, Number(given)));
+const limitOf = (given: unknown): number =>
+  Number.isNaN(Number(given)) ? Infinity : Math.max(0, Number(given));
 
 /**
  * Replaces the functions. Each first calls the original in a way that cannot block, which checks the arguments
@@ -44,17 +45,23 @@ export function installAtomics(suspend: () => WaitResult): void {
       );
     return 'timed-out';
   });
-  replace(Atomics, 'waitAsync', (real: Callback) => (words: Words, index: unknown, expected: unknown, timeout: unknown) => {
-    const result = real(words, index, expected, 0) as { readonly value: string };
-    const timeoutMs = limitOf(timeout);
-    if (result.value === 'not-equal' || timeoutMs === 0) return result;
-    const process = current();
-    // As in Node, the wait does not keep the thread alive.
-    const value = new Promise<WaitResult>((resolve) =>
-      process.remote<TaskCalls>().send.waitAsync(futexOf(words, index), timeoutMs, process.registerOnce<[WaitResult]>(resolve)),
-    );
-    return { async: true, value };
-  });
+  replace(
+    Atomics,
+    'waitAsync',
+    (real: Callback) => (words: Words, index: unknown, expected: unknown, timeout: unknown) => {
+      const result = real(words, index, expected, 0) as { readonly value: string };
+      const timeoutMs = limitOf(timeout);
+      if (result.value === 'not-equal' || timeoutMs === 0) return result;
+      const process = current();
+      // As in Node, the wait does not keep the thread alive.
+      const value = new Promise<WaitResult>((resolve) =>
+        process
+          .remote<TaskCalls>()
+          .send.waitAsync(futexOf(words, index), timeoutMs, process.registerOnce<[WaitResult]>(resolve)),
+      );
+      return { async: true, value };
+    },
+  );
   replace(Atomics, 'notify', (real) => (words: Words, index: unknown, count: unknown) => {
     real(words, index, 0);
     const process = currentOrNone();

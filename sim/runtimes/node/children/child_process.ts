@@ -13,7 +13,15 @@ import { instantiateBuiltin, internalBinding, requireInternal } from '../interna
 import { childProgram } from '../modules.ts';
 import { errno } from '../net/addresses.ts';
 import { TcpHandle } from '../net/socket_handles.ts';
-import { type ActiveHandle, type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub, unavailableError } from '../process.ts';
+import {
+  type ActiveHandle,
+  type Callback,
+  current,
+  currentOrNone,
+  type NodeProcess,
+  notSimulatedStub,
+  unavailableError,
+} from '../process.ts';
 import { onProcessStart, signalNameOf } from '../process_object.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from './tasks.ts';
@@ -45,12 +53,18 @@ const takesValue = /^(?:-[erpC]|-pe|--(?:eval|print|require|import|conditions|ti
 const isNode = (file: string): boolean => posix.basename(file) === 'node';
 
 /** Returns a file name for code that was given as text. Its syntax decides its format, not the project's `type`. */
-export const evalName = (source: string): string => `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
+export const evalName = (source: string): string =>
+  `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
 
 /** Splits Node's command line into its own options, and the script with its arguments. */
-function parseCommandLine(words: readonly string[]): { execArgv: string[]; source: string | undefined; rest: string[] } {
+function parseCommandLine(words: readonly string[]): {
+  execArgv: string[];
+  source: string | undefined;
+  rest: string[];
+} {
   let at = 0;
-  while (words[at]?.startsWith('-') === true && words[at] !== '--') at += takesValue.test(words[at] as string) ? 2 : 1;
+  while (words[at]?.startsWith('-') === true && words[at] !== '--')
+    at += takesValue.test(words[at] as string) ? 2 : 1;
   const execArgv = words.slice(0, at);
   const flag = execArgv.findIndex((word) => /^(?:-e|-p|-pe|--eval|--print)$/.test(word));
   const text = flag < 0 ? undefined : execArgv[flag + 1];
@@ -74,7 +88,8 @@ class ProcessHandle implements ActiveHandle {
     if (!isRunnable) unavailableError(`starting ${commandOf(file, args)}`, onlyNode);
     if (!isRunnable || !(builtinOf(process, 'fs') as typeof NodeFs).existsSync(folder)) {
       // The streams of a child that never started end at once.
-      for (const { handle } of stdio) if (handle instanceof ChildPipe) process.remote<TaskCalls>().send.closePort(handle.connectToChild());
+      for (const { handle } of stdio)
+        if (handle instanceof ChildPipe) process.remote<TaskCalls>().send.closePort(handle.connectToChild());
       return errno('ENOENT');
     }
     if (stdio.some(({ type, fd = 0 }) => type === 'wrap' || fd > 2)) refuseRedirection();
@@ -83,7 +98,9 @@ class ProcessHandle implements ActiveHandle {
       const [port, from] = [pipes[descriptor], stdio[descriptor]?.fd];
       return port === undefined ? (from === 1 || from === 2 ? from : 'ignore') : { port };
     };
-    const env = Object.fromEntries(envPairs.map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]));
+    const env = Object.fromEntries(
+      envPairs.map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]),
+    );
     const entry = posix.resolve(folder, source === undefined ? (rest.shift() as string) : evalName(source));
     const onEvent = process.bound((...event: ChildEvent) => {
       if (event[0] !== 'exit') return;
@@ -105,7 +122,9 @@ class ProcessHandle implements ActiveHandle {
   }
 
   kill(signal: number): number {
-    return this.isRunning && this.process.remote<TaskCalls>().call.signal(this.pid ?? 0, signal) ? 0 : errno('ESRCH');
+    return this.isRunning && this.process.remote<TaskCalls>().call.signal(this.pid ?? 0, signal)
+      ? 0
+      : errno('ESRCH');
   }
 
   ref(): void {
@@ -130,7 +149,13 @@ function commandOf(file: string, [, option, line = '']: readonly string[]): stri
 function spawnSync({ file, args }: SpawnOptions): object {
   if (isNode(file)) unavailableError('starting Node synchronously', useFork);
   else unavailableError(`starting ${commandOf(file, args)}`, onlyNode);
-  return { error: errno(isNode(file) ? 'ENOSYS' : 'ENOENT'), status: null, signal: null, output: null, pid: 0 };
+  return {
+    error: errno(isNode(file) ? 'ENOSYS' : 'ENOENT'),
+    status: null,
+    signal: null,
+    output: null,
+    pid: 0,
+  };
 }
 
 // --- cluster
@@ -147,7 +172,10 @@ interface ServerQuery {
 /** Returns a handle that is bound to the address, or an error number. */
 function bind({ address, addressType, flags }: ServerQuery, port: number): TcpHandle | number {
   const handle = new TcpHandle(0);
-  const status = address !== null && addressType === 4 ? handle.bind(address, port, flags) : handle.bind6(address ?? '::', port, flags);
+  const status =
+    address !== null && addressType === 4
+      ? handle.bind(address, port, flags)
+      : handle.bind6(address ?? '::', port, flags);
   return status === 0 ? handle : status;
 }
 
@@ -219,14 +247,24 @@ function connectToParent(process: NodeProcess): void {
   const { env = {} } = api;
   if (spec.child?.pipes[0] !== undefined) {
     let stdin: object | undefined;
-    const open = (pipe = new ChildPipe()): object => (pipe.open(0), Object.assign(pipe.toSocket('readable'), { fd: 0 }));
-    Object.defineProperty(api, 'stdin', { configurable: true, enumerable: true, get: () => (stdin ??= open()) });
+    const open = (pipe = new ChildPipe()): object => (
+      pipe.open(0),
+      Object.assign(pipe.toSocket('readable'), { fd: 0 })
+    );
+    Object.defineProperty(api, 'stdin', {
+      configurable: true,
+      enumerable: true,
+      get: () => (stdin ??= open()),
+    });
   }
   const { NODE_CHANNEL_FD: descriptor, NODE_CHANNEL_SERIALIZATION_MODE: serialization } = env;
   if (spec.child?.pipes[Number(descriptor)] === undefined) return;
   delete env['NODE_CHANNEL_FD'];
   delete env['NODE_CHANNEL_SERIALIZATION_MODE'];
-  (builtinOf(process, 'child_process') as Record<'_forkChild', Callback>)._forkChild(Number(descriptor), serialization);
+  (builtinOf(process, 'child_process') as Record<'_forkChild', Callback>)._forkChild(
+    Number(descriptor),
+    serialization,
+  );
   if (env['NODE_UNIQUE_ID'] === undefined) return;
   process.sharesPorts = true;
   (builtinOf(process, 'cluster') as Record<'_setupWorker', Callback>)._setupWorker();
@@ -235,7 +273,8 @@ function connectToParent(process: NodeProcess): void {
 
 /** Gives each process its own `child_process` and `cluster`. */
 export function installChildProcesses(): void {
-  for (const name of ['child_process', 'cluster']) defineBuiltin(name, (process) => load(process, name) as object);
+  for (const name of ['child_process', 'cluster'])
+    defineBuiltin(name, (process) => load(process, name) as object);
   onProcessStart(connectToParent);
   // `net` is shared by all processes, and asks the thread's instance of `cluster` before it listens.
   Object.defineProperties(requireInternal('cluster'), {

@@ -91,16 +91,22 @@ const ends = new WeakMap<object, End>();
 function endOf(port: object): End {
   const end = ends.get(port);
   if (end !== undefined) return end;
-  throw Object.assign(new TypeError('The "port" argument must be a MessagePort instance'), { code: 'ERR_INVALID_ARG_TYPE' });
+  throw Object.assign(new TypeError('The "port" argument must be a MessagePort instance'), {
+    code: 'ERR_INVALID_ARG_TYPE',
+  });
 }
 
 /** Clones a value, and detaches the buffers and ports in `list`. Throws what `postMessage` throws. */
-export function pack(value: unknown, list: Iterable<unknown> | { readonly transfer?: Iterable<unknown> } | null = []): PortMessage {
+export function pack(
+  value: unknown,
+  list: Iterable<unknown> | { readonly transfer?: Iterable<unknown> } | null = [],
+): PortMessage {
   const items = [...(list === null || Symbol.iterator in list ? (list ?? []) : (list.transfer ?? []))];
   const buffers = items.filter((item) => types.isArrayBuffer(item));
   const ports = items.filter((item) => item instanceof MessagePort).map(endOf);
   if (buffers.length + ports.length < items.length) refuseTransfer();
-  if (ports.some(({ isClosed }) => isClosed)) throw cloneError('MessagePort in transfer list is already detached');
+  if (ports.some(({ isClosed }) => isClosed))
+    throw cloneError('MessagePort in transfer list is already detached');
   transferred = items;
   try {
     const clone: unknown = structuredClone(value, { transfer: buffers });
@@ -135,7 +141,14 @@ export function openPort(id: number): MessagePort {
     if (transferred.includes(port)) return id;
     throw cloneError('Object that needs transfer was found in message but not listed in transferList');
   };
-  ends.set(port, new End(id, (value) => port.emit('message', value), () => port.emit('close')));
+  ends.set(
+    port,
+    new End(
+      id,
+      (value) => port.emit('message', value),
+      () => port.emit('close'),
+    ),
+  );
   return Object.defineProperty(port, marker, { enumerable: true, get });
 }
 
@@ -213,7 +226,11 @@ export class BroadcastChannel extends EventTarget {
     super();
     this.name = String(name);
     const id = current().remote<TaskCalls>().call.joinBroadcast(this.name);
-    const end = new End(id, (value) => this.dispatchEvent(messageEvent(value)), () => undefined);
+    const end = new End(
+      id,
+      (value) => this.dispatchEvent(messageEvent(value)),
+      () => undefined,
+    );
     ends.set(this, end);
     end.setFlowing(true);
     end.setRef(true);

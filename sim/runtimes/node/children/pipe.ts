@@ -89,7 +89,9 @@ export class ChildPipe extends StreamHandle implements ActiveHandle {
 
   protected send(bytes: Uint8Array): number {
     if (this.process.isOver) return 0;
-    return this.remote.call.sendOnPort(this.port, { value: new Uint8Array(bytes), ports: [] }) ? 0 : errno('EPIPE');
+    return this.remote.call.sendOnPort(this.port, { value: new Uint8Array(bytes), ports: [] })
+      ? 0
+      : errno('EPIPE');
   }
 
   protected sendEnd(onComplete: Completion): number {

@@ -95,7 +95,10 @@ export class Port {
       receive(message);
     };
     // A blocked thread's messages stay in the queue, where `receiveMessageOnPort` finds them.
-    owner.host.post(() => owner.whenUnblocked(deliver), delayNs ?? this.table.random.between(latencyNsMin, latencyNsMax));
+    owner.host.post(
+      () => owner.whenUnblocked(deliver),
+      delayNs ?? this.table.random.between(latencyNsMin, latencyNsMax),
+    );
   }
 
   private get isDue(): boolean {

@@ -102,7 +102,10 @@ export class Task {
   private childCalls() {
     const { host, process, group } = this;
     const onExit = (callback: CallbackId<ChildEvent>, code: number, bySignal: boolean): void =>
-      host.post(() => process.invoke(callback, 'exit', bySignal ? 0 : code, bySignal ? code - 128 : 0), exitNs);
+      host.post(
+        () => process.invoke(callback, 'exit', bySignal ? 0 : code, bySignal ? code - 128 : 0),
+        exitNs,
+      );
     return {
       /** Returns the child's pid. */
       spawnProcess: (request: SpawnRequest, callback: CallbackId<ChildEvent>): number => {
@@ -133,7 +136,11 @@ export class Task {
     };
   }
 
-  private start(host: ProcessHost, { executable, setup, outputs, ports }: SpawnRequest, callback: CallbackId<ChildEvent>): Task {
+  private start(
+    host: ProcessHost,
+    { executable, setup, outputs, ports }: SpawnRequest,
+    callback: CallbackId<ChildEvent>,
+  ): Task {
     const task = new Task(host, this.launch, this);
     for (const id of ports) this.ports.find(id)?.moveTo(task.process);
     task.outputs = outputs.map((to) => {

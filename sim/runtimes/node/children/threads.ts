@@ -68,7 +68,10 @@ export class ThreadHost extends ProcessHost {
   }
 
   private track(callback: () => unknown, delayNs: number): () => void {
-    const event = { dueNs: this.nowNs() + delayNs, handle: () => void (this.pending.delete(event) && callback()) };
+    const event = {
+      dueNs: this.nowNs() + delayNs,
+      handle: () => void (this.pending.delete(event) && callback()),
+    };
     this.pending.add(event);
     return event.handle;
   }
@@ -97,7 +100,8 @@ export class ThreadGroup {
   /** Lets the workers run ahead until one notifies the main thread, or until the time is over. */
   waitInMainThread(host: ProcessHost, futex: Futex, timeoutMs: number): WaitResult {
     const waiter = { ...futex, host, wake: () => undefined };
-    const endNs = Math.max(this.aheadToNs, host.nowNs()) + Math.min(Math.ceil(timeoutMs * nsPerMs), leadNsMax);
+    const endNs =
+      Math.max(this.aheadToNs, host.nowNs()) + Math.min(Math.ceil(timeoutMs * nsPerMs), leadNsMax);
     this.waiters.add(waiter);
     for (let count = 0; count < eventsPerWaitMax && this.handleNextBefore(endNs); count++) {
       host.checkRunning();
@@ -142,7 +146,9 @@ export class ThreadGroup {
  */
 function isSameWord(one: Futex, other: Futex): boolean {
   if (one.byteOffset !== other.byteOffset) return false;
-  const [own, others] = [one, other].map(({ buffer, byteOffset }) => new Uint8Array(buffer, byteOffset, 1)) as [Uint8Array, Uint8Array];
+  const [own, others] = [one, other].map(
+    ({ buffer, byteOffset }) => new Uint8Array(buffer, byteOffset, 1),
+  ) as [Uint8Array, Uint8Array];
   const before = Atomics.load(others, 0);
   Atomics.xor(own, 0, 1);
   const isSame = Atomics.load(others, 0) !== before;

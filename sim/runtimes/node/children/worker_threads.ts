@@ -11,10 +11,24 @@ import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { requireInternal } from '../internals.ts';
 import { childProgram } from '../modules.ts';
-import { type ActiveHandle, current, type NodeProcess, notSimulatedStub, unavailableError } from '../process.ts';
+import {
+  type ActiveHandle,
+  current,
+  type NodeProcess,
+  notSimulatedStub,
+  unavailableError,
+} from '../process.ts';
 import { onProcessStart } from '../process_object.ts';
 import { evalName } from './child_process.ts';
-import { BroadcastChannel, MessageChannel, MessagePort, openPort, pack, receiveMessageOnPort, unpack } from './message_port.ts';
+import {
+  BroadcastChannel,
+  MessageChannel,
+  MessagePort,
+  openPort,
+  pack,
+  receiveMessageOnPort,
+  unpack,
+} from './message_port.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from './tasks.ts';
 
@@ -55,14 +69,22 @@ function threadOf({ spec }: NodeProcess) {
 function scriptOf(given: unknown, isEval: boolean): { entry: string; source?: string } {
   if (isEval) return { entry: posix.resolve(evalName(String(given))), source: String(given) };
   if (given instanceof URL && given.protocol === 'data:')
-    return { entry: posix.resolve('[worker eval].mjs'), source: `await import(${JSON.stringify(given.href)});` };
+    return {
+      entry: posix.resolve('[worker eval].mjs'),
+      source: `await import(${JSON.stringify(given.href)});`,
+    };
   if (given instanceof URL) return { entry: fileURLToPath(given) };
   if (typeof given !== 'string') throw new codes.ERR_INVALID_ARG_TYPE('filename', ['string', 'URL'], given);
   if (!/^\.{0,2}\//.test(given)) throw new codes.ERR_WORKER_PATH(given);
   return { entry: posix.resolve(given) };
 }
 
-const defaultLimits = { maxYoungGenerationSizeMb: 48, maxOldGenerationSizeMb: 2048, codeRangeSizeMb: 0, stackSizeMb: 4 };
+const defaultLimits = {
+  maxYoungGenerationSizeMb: 48,
+  maxOldGenerationSizeMb: 2048,
+  codeRangeSizeMb: 0,
+  stackSizeMb: 4,
+};
 
 class Worker extends EventEmitter {
   /** -1 once the thread has exited. */
@@ -86,18 +108,34 @@ class Worker extends EventEmitter {
     const { call, send } = process.remote<TaskCalls>();
     const { entry, source } = scriptOf(script, options.eval === true);
     if (options.env === real.SHARE_ENV)
-      unavailableError('worker_threads.SHARE_ENV', msg('node/advice-env-copy', 'the worker gets a copy of process.env'));
-    const variables = Object.entries(typeof options.env === 'object' && options.env !== null ? options.env : (api.env ?? {}));
+      unavailableError(
+        'worker_threads.SHARE_ENV',
+        msg('node/advice-env-copy', 'the worker gets a copy of process.env'),
+      );
+    const variables = Object.entries(
+      typeof options.env === 'object' && options.env !== null ? options.env : (api.env ?? {}),
+    );
     const env = Object.fromEntries(variables.map(([name, value]) => [name, String(value)]));
     const resourceLimits = (this.resourceLimits = { ...defaultLimits, ...options.resourceLimits });
     const { environmentData } = process.own(threadOf);
-    const inheritance = pack({ workerData: options.workerData, environmentData, resourceLimits } satisfies Inheritance, options.transferList);
+    const inheritance = pack(
+      { workerData: options.workerData, environmentData, resourceLimits } satisfies Inheritance,
+      options.transferList,
+    );
     const [[ownPort, parentPort], [ownErrorPort, errorPort]] = [call.createChannel(), call.createChannel()];
-    const handles = [options.stdin, options.stdout, options.stderr].map((isPiped) => (isPiped === true ? new ChildPipe() : undefined));
+    const handles = [options.stdin, options.stdout, options.stderr].map((isPiped) =>
+      isPiped === true ? new ChildPipe() : undefined,
+    );
     const pipes = handles.map((handle) => handle?.connectToChild());
-    const redirect = (stream: 1 | 2, port = pipes[stream]): Redirection => (port === undefined ? stream : { port });
-    const readable = (stream: 1 | 2): Readable => handles[stream]?.toSocket('readable').unref() ?? Readable.from([]);
-    [this.stdin, this.stdout, this.stderr] = [handles[0]?.toSocket('writable') ?? null, readable(1), readable(2)];
+    const redirect = (stream: 1 | 2, port = pipes[stream]): Redirection =>
+      port === undefined ? stream : { port };
+    const readable = (stream: 1 | 2): Readable =>
+      handles[stream]?.toSocket('readable').unref() ?? Readable.from([]);
+    [this.stdin, this.stdout, this.stderr] = [
+      handles[0]?.toSocket('writable') ?? null,
+      readable(1),
+      readable(2),
+    ];
     this.#port = openPort(ownPort);
     this.#errorPort = openPort(ownErrorPort);
     this.#port.on('message', (value: unknown) => this.emit('message', value)).unref();
@@ -136,9 +174,11 @@ class Worker extends EventEmitter {
     this.threadId = -1;
     const failure = receiveMessageOnPort(this.#errorPort);
     this.#errorPort.close();
-    for (let next; (next = receiveMessageOnPort(this.#port)) !== undefined; ) this.emit('message', next.message);
+    for (let next; (next = receiveMessageOnPort(this.#port)) !== undefined;)
+      this.emit('message', next.message);
     this.#port.close();
-    if (failure !== undefined) this.#process.attempt(() => this.emit('error', deserializeError(failure.message as Uint8Array)));
+    if (failure !== undefined)
+      this.#process.attempt(() => this.emit('error', deserializeError(failure.message as Uint8Array)));
     this.emit('exit', code);
     this.removeAllListeners();
   }
@@ -172,7 +212,9 @@ function reportErrorsToParent(process: NodeProcess): void {
   const thread = process.spec.child?.thread;
   if (thread === undefined) return;
   process.onFatalError = (error) =>
-    process.remote<TaskCalls>().send.sendOnPort(thread.errorPort, { value: new Uint8Array(serializeError(error)), ports: [] });
+    process
+      .remote<TaskCalls>()
+      .send.sendOnPort(thread.errorPort, { value: new Uint8Array(serializeError(error)), ports: [] });
 }
 
 function createModule(process: NodeProcess): object {
@@ -198,7 +240,8 @@ function createModule(process: NodeProcess): object {
 /** Gives each thread its own `worker_threads`, and replaces the global channels. */
 export function installWorkerThreads(): void {
   for (const name of Object.getOwnPropertyNames(real.Worker.prototype))
-    if (/^(?:get|start|cpu)/.test(name)) Reflect.set(Worker.prototype, name, notSimulatedStub(`Worker.${name}`));
+    if (/^(?:get|start|cpu)/.test(name))
+      Reflect.set(Worker.prototype, name, notSimulatedStub(`Worker.${name}`));
   defineBuiltin('worker_threads', createModule);
   onProcessStart(reportErrorsToParent);
   for (const [name, value] of Object.entries({ MessageChannel, MessagePort, BroadcastChannel })) {
