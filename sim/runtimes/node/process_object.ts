@@ -131,7 +131,7 @@ function environmentOf(variables: Record<string, string>): NodeJS.ProcessEnv {
       code: 'ERR_INVALID_OBJECT_DEFINE_PROPERTY',
     });
   };
-  return new Proxy(variables, { set, defineProperty });
+  return new Proxy<NodeJS.ProcessEnv>(variables, { set, defineProperty });
 }
 
 /** Defines a property whose value is created on first use. */

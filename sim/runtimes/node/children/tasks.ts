@@ -26,7 +26,7 @@ export interface SpawnRequest {
 }
 
 /** What a parent learns of its child. `signal` is the number of the signal that ended it, or 0. */
-export type ChildEvent = readonly ['online'] | readonly ['exit', code: number, signal: number];
+export type ChildEvent = [type: 'online' | 'exit', code: number, signal: number];
 
 /** The calls that write to stdout and stderr. */
 interface OutputCalls {
@@ -149,7 +149,7 @@ export class Task {
     });
     const launch = (): void => {
       task.hasStarted = true;
-      if (task.isThread) this.process.post(callback, 'online');
+      if (task.isThread) this.process.post(callback, 'online', 0, 0);
       this.launch(task, executable, setup);
     };
     host.post(launch, this.ports.random.between(startNsMin, startNsMax));

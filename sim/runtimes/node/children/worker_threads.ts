@@ -138,7 +138,8 @@ class Worker extends EventEmitter {
     ];
     this.#port = openPort(ownPort);
     this.#errorPort = openPort(ownErrorPort);
-    this.#port.on('message', (value: unknown) => this.emit('message', value)).unref();
+    this.#port.on('message', (value: unknown) => this.emit('message', value));
+    this.#port.unref();
     const id = (this.threadId = call.allocateThreadId());
     const name = (this.threadName = options.name ?? '');
     const callback = process.register(
