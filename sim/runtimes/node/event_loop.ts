@@ -44,14 +44,11 @@ const firstTimerId = 1_000_000_000;
 /** A circular list of timers with the same duration. */
 interface TimerList {
   readonly expiry: number;
-  /** The newest timer, and the oldest. */
   readonly _idleNext: TimerList;
-  readonly _idlePrev: TimerList;
 }
 
 /** The parts of Node's `internal/timers` that the loop drives. */
 interface InternalTimers {
-  readonly async_id_symbol: symbol;
   readonly timerListMap: Readonly<Record<number, TimerList>>;
   readonly timerListQueue: { peek(): TimerList | undefined };
   getTimerCallbacks(runTicks: () => void): { processImmediate(): void; processTimers(nowMs: number): void };
@@ -60,6 +57,7 @@ interface InternalTimers {
 const asyncHooks = requireInternal('internal/async_hooks') as {
   executionAsyncId(): number;
   hasAsyncIdStack(): boolean;
+  emitBefore(id: number, ...rest: unknown[]): void;
   emitAfter(id: number): void;
 };
 /** Runs the pending ticks and Promises, as Node does between two callbacks of a phase. */
@@ -83,11 +81,11 @@ export class EventLoop implements ActiveHandle {
   private readonly timeoutInfo = new Int32Array(1);
   /** Node keeps the number of immediates here, and then the number of those that are referenced. */
   private readonly immediateInfo = new Uint32Array(3);
-  /** The trace event behind the turn that set each timer, in the order of their ids. */
-  private readonly causes: number[] = [];
   private wakeUp: { readonly callback: CallbackId; readonly dueMs: number } | null = null;
   private isCheckPosted = false;
   private isStarting = true;
+  /** Whether the timers that are set now have the same cause as the last one. */
+  private isCauseKept = false;
   /** Whether the check phase ran last in this turn. `isAfterCheck` says the same of the previous turn. */
   private ranCheck = true;
   private isAfterCheck = true;
@@ -95,16 +93,34 @@ export class EventLoop implements ActiveHandle {
   constructor(process: NodeProcess) {
     this.process = process;
     this.random = process.random.fork('lateness');
-    this.modules.set('internal/async_hooks', {
-      ...asyncHooks,
-      newAsyncId: () => firstTimerId + this.causes.push(process.cause),
-    });
+    this.modules.set('internal/async_hooks', { ...asyncHooks, ...this.causalHooks() });
     this.internal = this.load('internal/timers') as InternalTimers;
     this.timers = this.load('timers') as typeof timers;
     this.phases = this.internal.getTimerCallbacks(() => {
       runTicks();
       if (process.isOver) throw new Exit();
     });
+  }
+
+  /**
+   * Node numbers each timer, and announces the number before each callback. That lets the trace give a callback
+   * the cause of the code that set its timer, although all timers share one wake-up call.
+   */
+  private causalHooks() {
+    const { send } = this.process.system;
+    let lastId = firstTimerId;
+    return {
+      newAsyncId: (): number => {
+        if (!this.isCauseKept) send.keepCause(lastId + 1);
+        this.isCauseKept = true;
+        return ++lastId;
+      },
+      emitBefore: (id: number, ...rest: unknown[]): void => {
+        send.restoreCause(id);
+        this.isCauseKept = false;
+        asyncHooks.emitBefore(id, ...rest);
+      },
+    };
   }
 
   /** This process's instance of `node:timers/promises`. */
@@ -155,12 +171,6 @@ export class EventLoop implements ActiveHandle {
     return this.internal.timerListQueue.peek()?.expiry ?? Infinity;
   }
 
-  private get causeOfNextTimer(): number {
-    const { timerListQueue, async_id_symbol: idSymbol } = this.internal;
-    const id = Reflect.get(timerListQueue.peek()?._idlePrev ?? {}, idSymbol) as number;
-    return this.causes[id - firstTimerId - 1] ?? -1;
-  }
-
   /** Keeps the process alive while it has a referenced timer or immediate. */
   updateHandle(): void {
     const { activeHandles } = this.process;
@@ -182,6 +192,7 @@ export class EventLoop implements ActiveHandle {
       );
     }
     this.isStarting = false;
+    this.isCauseKept = false;
     this.scheduleWakeUp();
   }
 
@@ -202,7 +213,7 @@ export class EventLoop implements ActiveHandle {
     });
     this.wakeUp = { callback, dueMs };
     const delayNs = dueMs === 0 ? 0 : (dueMs - nowMs) * nsPerMs + drawLatenessNs(this.random);
-    process.system.send.setTimer(callback, delayNs, this.causeOfNextTimer);
+    process.system.send.setTimer(callback, delayNs);
   }
 
   private get isCheckNext(): boolean {

@@ -104,8 +104,6 @@ export class NodeProcess {
    */
   nowNs: number;
   wallMs = 0;
-  /** The trace event that caused the current turn. */
-  cause = -1;
   /** The object that the program sees as `process`. */
   readonly api: ProcessApi = new EventEmitter();
   /** The loaded files, by the path that stack traces show. */

@@ -92,8 +92,8 @@ export type TurnEvent =
   | readonly ['graceExpired']
   | readonly ['wake', 'ok' | 'timed-out'];
 
-/** What a process knows of the world during a turn: its machine's clocks, and the trace event that caused the turn. */
-export type TurnContext = readonly [nowNs: number, wallMs: number, cause: number];
+/** The machine's monotonic and wall-clock time during a turn. */
+export type TurnClocks = readonly [nowNs: number, wallMs: number];
 
 /** The methods of the worker thread that the simulation's thread can call. */
 export interface WorkerCalls {
@@ -104,7 +104,7 @@ export interface WorkerCalls {
   /**
    * Runs a process until its event loop is idle. Returns the queued system calls that it has not sent yet.
    */
-  turn(process: number, context: TurnContext, event: TurnEvent): NamedCall[];
+  turn(process: number, clocks: TurnClocks, event: TurnEvent): NamedCall[];
   /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
   closeSession(session: number): void;

@@ -75,8 +75,8 @@ export class RemoteProcess implements WorldCalls {
   turn(...event: TurnEvent): void {
     if (this.isBlocked) return this.whenUnblocked(() => this.turn(...event));
     const { host } = this;
-    const context = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs)), host.machine.cause] as const;
-    this.apply(this.session.turn(this, this.id, context, event));
+    const clocks = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))] as const;
+    this.apply(this.session.turn(this, this.id, clocks, event));
   }
 
   /** Runs `work` now, or after the thread has been woken. */

@@ -65,14 +65,14 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
     compile: (file, options) => outsideProcesses(() => checkProgram(file, options)),
     openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
-    turn(id, context, event) {
+    turn(id, clocks, event) {
       if (event[0] === 'start') {
         switchTo(null);
-        processes.set(id, new NodeProcess(event[1], context[0], channel.other));
+        processes.set(id, new NodeProcess(event[1], clocks[0], channel.other));
       }
       const process = processes.get(id) as NodeProcess;
       switchTo(process);
-      [process.nowNs, process.wallMs, process.cause] = context;
+      [process.nowNs, process.wallMs] = clocks;
       return takeTurns(
         runOrExit(process, () => handle(process, event, builtIn)),
         heartbeat,
@@ -113,12 +113,12 @@ function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
   const process = current();
   if (process.isOver) throw new Exit();
   const [name, args] = channel.suspend(process.takeBatch());
-  const [, context, event] = args as Parameters<WorkerCalls['turn']>;
+  const [, clocks, event] = args as Parameters<WorkerCalls['turn']>;
   if (name !== 'turn' || event[0] !== 'wake') {
     process.isOver = true;
     throw new Exit();
   }
-  [process.nowNs, process.wallMs, process.cause] = context;
+  [process.nowNs, process.wallMs] = clocks;
   return event[1];
 }
 
