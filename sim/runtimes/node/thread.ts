@@ -15,7 +15,6 @@ import { checkProgram, installModules, startProgram } from './modules.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
 import { installHostAccess } from './host_access.ts';
 import { installInstrumentation } from './instrumentation.ts';
-import { installFs } from './fs/module.ts';
 import { handleSignal, installProcessObject } from './process_object.ts';
 import {
   current,
@@ -164,7 +163,6 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   });
   installDeterministicApis();
   installProcessObject();
-  installFs();
   installCalls(extensions.describeGrpc);
   installChildProcesses();
   installWorkerThreads();
