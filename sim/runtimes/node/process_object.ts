@@ -13,7 +13,7 @@ import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
-import type { TaskCalls } from './children/tasks.ts';
+import type { TaskCalls } from './tasks.ts';
 import { loopOf } from './event_loop.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {

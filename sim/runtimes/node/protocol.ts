@@ -10,7 +10,7 @@
  * the simulation still sees all calls in program order.
  */
 
-import type { PortMessage } from './children/ports.ts';
+import type { PortMessage } from './task_ports.ts';
 
 declare const argumentTypes: unique symbol;
 

@@ -17,7 +17,7 @@ import {
 import type { ServiceContext } from '../../run/service.ts';
 import { tcpOf } from '../../run/tcp_bridge.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-import { Task } from './children/tasks.ts';
+import { Task } from './tasks.ts';
 import type { Executable } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';

@@ -1,8 +1,8 @@
-/** `Atomics.wait`, `waitAsync` and `notify` in virtual time. threads.ts describes how threads take turns. */
+/** `Atomics.wait`, `waitAsync` and `notify` in virtual time. task_threads.ts describes how threads take turns. */
 import { msg } from '../../../base/message.ts';
 import { type Callback, current, currentOrNone, locationOf, notSimulatedStub, replace } from '../process.ts';
-import type { TaskCalls } from './tasks.ts';
-import type { Futex, WaitResult } from './threads.ts';
+import type { TaskCalls } from '../tasks.ts';
+import type { Futex, WaitResult } from '../task_threads.ts';
 
 type Words = Int32Array | BigInt64Array;
 

@@ -24,7 +24,7 @@ import {
 } from '../process.ts';
 import { onProcessStart, signalNameOf } from '../process_object.ts';
 import { ChildPipe } from './pipe.ts';
-import type { ChildEvent, Redirection, TaskCalls } from './tasks.ts';
+import type { ChildEvent, Redirection, TaskCalls } from '../tasks.ts';
 
 /** What Node passes to the native `spawn`. */
 interface SpawnOptions {

@@ -1,6 +1,6 @@
 /**
  * `MessageChannel`, `MessagePort` and `BroadcastChannel`. Node's native ports would deliver in real time, so
- * these send through the simulation's thread (ports.ts). Values are copied by the real structured clone, so
+ * these send through the simulation's thread (task_ports.ts). Values are copied by the real structured clone, so
  * shared buffers stay shared.
  */
 import type { EventEmitter } from 'node:events';
@@ -8,8 +8,8 @@ import { types } from 'node:util';
 import { msg } from '../../../base/message.ts';
 import { requireInternal } from '../internals.ts';
 import { type ActiveHandle, type Callback, current, notSimulatedStub } from '../process.ts';
-import type { PortMessage } from './ports.ts';
-import type { TaskCalls } from './tasks.ts';
+import type { PortMessage } from '../task_ports.ts';
+import type { TaskCalls } from '../tasks.ts';
 
 /** Node's hybrid of EventTarget and EventEmitter, and the symbols of the methods that a subclass may override. */
 const { NodeEventTarget, defineEventHandler, ...hooks } = requireInternal('internal/event_target') as {

@@ -4,8 +4,8 @@ import { msg } from '../../../base/message.ts';
 import { errno } from '../net/addresses.ts';
 import { type Completion, type Request, StreamHandle } from '../net/stream_handle.ts';
 import { type ActiveHandle, notSimulatedStub, soon } from '../process.ts';
-import type { PortMessage } from './ports.ts';
-import type { TaskCalls } from './tasks.ts';
+import type { PortMessage } from '../task_ports.ts';
+import type { TaskCalls } from '../tasks.ts';
 
 const refuseHandle = notSimulatedStub(
   'sending a socket or a server to another process',

@@ -30,7 +30,7 @@ import {
   unpack,
 } from './message_port.ts';
 import { ChildPipe } from './pipe.ts';
-import type { ChildEvent, Redirection, TaskCalls } from './tasks.ts';
+import type { ChildEvent, Redirection, TaskCalls } from '../tasks.ts';
 
 const { codes } = requireInternal('internal/errors') as {
   readonly codes: Record<'ERR_INVALID_ARG_TYPE' | 'ERR_WORKER_PATH', new (...args: unknown[]) => Error>;

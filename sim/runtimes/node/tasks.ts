@@ -3,15 +3,15 @@
  * simulation's thread. As in Linux, a task is a process or a thread.
  */
 import { constants } from 'node:os';
-import { nsPerMs } from '../../../../core/limits.ts';
-import type { LogLevel } from '../../../../core/ports.ts';
-import { ChildProcess } from '../../../run/child_process.ts';
-import type { VirtualMachine } from '../../../run/machine.ts';
-import type { ProcessHost } from '../../../run/process.ts';
-import type { CallbackId, ChildSetup, Executable } from '../protocol.ts';
-import { RemoteProcess } from '../remote_process.ts';
-import { latencyNsMax, type Port, type PortMessage, PortTable } from './ports.ts';
-import { type Futex, ThreadGroup, ThreadHost, type WaitResult } from './threads.ts';
+import { nsPerMs } from '../../../core/limits.ts';
+import type { LogLevel } from '../../../core/ports.ts';
+import { ChildProcess } from '../../run/child_process.ts';
+import type { VirtualMachine } from '../../run/machine.ts';
+import type { ProcessHost } from '../../run/process.ts';
+import type { CallbackId, ChildSetup, Executable } from './protocol.ts';
+import { RemoteProcess } from './remote_process.ts';
+import { latencyNsMax, type Port, type PortMessage, PortTable } from './task_ports.ts';
+import { type Futex, ThreadGroup, ThreadHost, type WaitResult } from './task_threads.ts';
 
 /** Where a new task's stdout or stderr goes: nowhere, where its parent's stream 1 or 2 goes, or to a port. */
 export type Redirection = 'ignore' | 1 | 2 | { readonly port: number };

@@ -11,9 +11,9 @@
  *
  * That is how pino flushes its transports when a process exits.
  */
-import { nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
-import { ProcessHost } from '../../../run/process.ts';
-import type { Port } from './ports.ts';
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { ProcessHost } from '../../run/process.ts';
+import type { Port } from './task_ports.ts';
 
 /** The word that a thread waits on. */
 export interface Futex {
