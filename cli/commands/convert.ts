@@ -8,7 +8,7 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { grouped } from '../../sim/api/format.ts';
 import { exitCodes, failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readRunFile, reportPage } from '../../sim/api/run_files.ts';
+import { readRunFile, reportPage, withoutCredentials } from '../../sim/api/run_files.ts';
 import { formatMarkdown } from '../../sim/api/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 
@@ -67,7 +67,7 @@ function convert(from: string, to: string, flags: JsonFlags): number {
     throw new UsageError(`detcd ${name}: ${to}: unknown extension. Use one of ${extensions}.`);
   }
   const file = readRunFile(from);
-  writeChunks(to, format.chunks(file));
+  writeChunks(to, format.chunks(withoutCredentials(file)));
   const result = {
     file: to,
     bytes: statSync(to).size,
