@@ -17,7 +17,7 @@ import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { RunSummary } from '../trace/run_info.ts';
+import type { RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { explainModuleState } from './confirm.ts';
@@ -95,6 +95,8 @@ export interface Run {
   readonly violations: readonly Violation[];
   /** The result for each property that was checked. */
   readonly checks: readonly CheckResult[];
+  /** Differences from a real machine that the run survived, such as a missing optional add-on. */
+  readonly warnings: readonly RunWarning[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
   /** The run's virtual duration, and its counts of operations, messages and faults. */
@@ -319,7 +321,7 @@ function resultOf<More extends object>(
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
   const { scenario, source } = request;
-  const { verdict, faultSchedule, summary, digest } = file.info;
+  const { verdict, faultSchedule, summary, digest, warnings = [] } = file.info;
   const { passed, violations, checks } = verdict;
   let saved: RunFile | undefined;
   const complete = (): RunFile => (saved ??= explainFile());
@@ -330,7 +332,7 @@ function resultOf<More extends object>(
       ? null
       : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
   };
-  const result = { passed, violations, checks, faultSchedule, summary, digest, explain, save, ...more };
+  const result = { passed, violations, checks, warnings, faultSchedule, summary, digest, explain, save, ...more };
   recordings.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },

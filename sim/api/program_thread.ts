@@ -13,7 +13,7 @@ installDates(globalThis);
 installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();
-const { serveTurns } = await import('../runtimes/node/thread.ts');
+const { serveTurns } = await import('../runtimes/node/worker/thread.ts');
 const { startRedis } = await import('../services/redis/server.ts');
 const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
 await serveTurns({

@@ -143,7 +143,7 @@ export {
   type StubResponse,
 } from '../../services/http_stub/service.ts';
 export { type MessageField, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-export type { RunSummary, Knobs } from '../../trace/run_info.ts';
+export type { RunSummary, RunWarning, Knobs } from '../../trace/run_info.ts';
 export type {
   CheckResult,
   Property,

@@ -1,4 +1,4 @@
-/** The API that an async workload gets. workload_client.ts implements it. */
+/** The API that an async workload gets. worker/workload_client.ts implements it. */
 import type { Client, refused, RequestOptions, RequestResult } from '../../run/clients.ts';
 
 /** The global `AbortSignal`. It is looked up, so that detcd's types also compile without Node's or the DOM's. */

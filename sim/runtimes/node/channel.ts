@@ -27,7 +27,7 @@ export class Channel<Other> {
   readonly other = createProxy((call) => this.request(call)) as Other;
   private readonly end: ChannelEnd;
   /**
-   * The port's original `postMessage`. It is saved at construction, because nondeterminism.ts later patches
+   * The port's original `postMessage`. It is saved at construction, because determinism/apis.ts later patches
    * that method in the worker thread.
    */
   private readonly post: (message: Message) => void;

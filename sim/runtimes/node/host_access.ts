@@ -8,7 +8,7 @@
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { internalBinding } from './internals.ts';
-import { addOnError } from './loader/add_ons.ts';
+import { addOnError } from './add_ons.ts';
 import { current, locationOf, type NodeProcess, notSimulatedStub, unavailableError } from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');

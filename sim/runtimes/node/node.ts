@@ -1,11 +1,7 @@
 /**
  * The `node` runtime, for unmodified Node programs. The simulation (the world) stays in the caller's thread,
- * and a worker thread executes the programs' code (see protocol.ts). The modules of this folder are divided
- * between the two threads:
- *
- *     the world's thread   node, supervisor, system_calls, remote_process, session, workload
- *     the worker           thread, process, modules, time, nondeterminism, sockets, connection, fs, calls,
- *                          workload_client
+ * and a worker thread executes the programs' code (see protocol.ts). The world's side is in node, supervisor,
+ * system_calls, remote_process, session and workload. The worker's side starts at worker/thread.ts.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, posix, resolve } from 'node:path';

@@ -1,6 +1,6 @@
 /**
  * The side of an async workload that runs in the simulator's thread. The side in the worker thread is
- * workload_client.ts.
+ * worker/workload_client.ts.
  */
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';

@@ -10,10 +10,9 @@ import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, isBuiltin } from '../builtins.ts';
-import { type Callback, locationOf, unavailableError } from '../process.ts';
-import { addOnError } from './add_ons.ts';
-import type { Loader } from './loader.ts';
-import { nodeModulePaths } from './resolve.ts';
+import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
+import { addOnError } from '../add_ons.ts';
+import { nodeModulePaths, type Resolver } from './resolve.ts';
 
 /** The object that a program sees as `module`. */
 export interface CommonJsModule {
@@ -43,6 +42,16 @@ export interface ModuleClass {
   _nodeModulePaths(folder: string): string[];
   /** Creates the `require` function of a module. */
   [makeRequire](module: CommonJsModule): Callback;
+}
+
+/** What `Module` needs from its process's loader. */
+export interface CommonJsHost {
+  readonly process: NodeProcess;
+  readonly resolver: Resolver;
+  absolute(path: string): string;
+  nodePath(): string[];
+  runAsRequired(module: CommonJsModule, text: string, filename: string): unknown;
+  syncBuiltins(): void;
 }
 
 interface ResolveOptions {
@@ -77,7 +86,7 @@ function notFound(request: string, parent: Parent): Error {
 }
 
 /** Creates a process's `Module`. */
-export function createModuleClass(loader: Loader): ModuleClass {
+export function createModuleClass(loader: CommonJsHost): ModuleClass {
   const { process } = loader;
   // Libraries call the constructor on objects of their own, so it cannot be a class.
   const Module = function Module(this: CommonJsModule, id = '', parent?: Parent) {
@@ -141,7 +150,7 @@ function onlyIfInNode(members: object): object {
   return Object.fromEntries(Object.entries(members).filter(([name]) => name in RealModule));
 }
 
-function loadingFunctions(loader: Loader, Module: ModuleClass) {
+function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
   const { process, resolver } = loader;
   const lookupPaths = (request: string, parent: Parent): string[] | null => {
     if (isBuiltin(request)) return null;
@@ -220,7 +229,7 @@ function loadingFunctions(loader: Loader, Module: ModuleClass) {
   };
 }
 
-function instanceMethods(loader: Loader, Module: ModuleClass): object & ThisType<CommonJsModule> {
+function instanceMethods(loader: CommonJsHost, Module: ModuleClass): object & ThisType<CommonJsModule> {
   return {
     isPreloading: false,
     require(request: string): unknown {
@@ -242,7 +251,7 @@ function instanceMethods(loader: Loader, Module: ModuleClass): object & ThisType
   };
 }
 
-function extensionsOf({ resolver }: Loader): ModuleClass['_extensions'] {
+function extensionsOf({ resolver }: CommonJsHost): ModuleClass['_extensions'] {
   return {
     '.js': (module, filename) => void module._compile(resolver.read(filename), filename),
     '.json'(module, filename) {

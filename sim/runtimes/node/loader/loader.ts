@@ -8,7 +8,7 @@ import { builtinOf, isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
 import { reachGlobals } from '../isolation.ts';
 import type { NodeProcess } from '../process.ts';
-import { type CommonJsModule, createModuleClass, makeRequire, type ModuleClass } from './commonjs.ts';
+import { type CommonJsHost, type CommonJsModule, createModuleClass, makeRequire, type ModuleClass } from './commonjs.ts';
 import { type CompiledModule, compileModule, scriptNameOf, type Source } from './compile.ts';
 import { EsModule, ForeignModule } from './esm.ts';
 import type { Resolver } from './resolve.ts';
@@ -24,7 +24,7 @@ export function parseSpecifier(specifier: string): readonly [request: string, su
 }
 
 /** Loads the modules of one process. */
-export class Loader {
+export class Loader implements CommonJsHost {
   readonly process: NodeProcess;
   readonly mounts: Mounts;
   readonly resolver: Resolver;

@@ -4,18 +4,18 @@
  */
 import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
-import { type GrpcDescriber, installCalls } from './calls.ts';
-import { installDeterministicApis } from './nondeterminism.ts';
-import { loopOf } from './event_loop.ts';
-import { Channel } from './channel.ts';
-import { checkProgram, installModules, startProgram } from './modules.ts';
-import { outsideProcesses, restoreSharedObjects, switchTo } from './isolation.ts';
-import { installHostAccess } from './host_access.ts';
-import { installInstrumentation } from './instrumentation.ts';
-import { installFs } from './fs/module.ts';
-import { installProcessObject, signal } from './process_object.ts';
-import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from './process.ts';
-import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
+import { type GrpcDescriber, installCalls } from '../calls.ts';
+import { installDeterministicApis } from '../determinism/apis.ts';
+import { loopOf } from '../event_loop.ts';
+import { Channel } from '../channel.ts';
+import { checkProgram, installModules, startProgram } from '../loader/program.ts';
+import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
+import { installHostAccess } from '../host_access.ts';
+import { installInstrumentation } from '../instrumentation.ts';
+import { installFs } from '../fs/module.ts';
+import { installProcessObject, signal } from '../process_object.ts';
+import { currentOrNone, locationOf, NodeProcess, formatCallSite, takeTurns, type Turn } from '../process.ts';
+import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */

@@ -1,6 +1,6 @@
 /** The error for a native add-on, whose system calls would bypass the simulator. */
-import { msg } from '../../../base/message.ts';
-import { unavailableError } from '../process.ts';
+import { msg } from '../../base/message.ts';
+import { unavailableError } from './process.ts';
 
 /** Packages in JavaScript or WebAssembly that have the same API as an add-on. */
 const equivalents = new Map([

@@ -7,7 +7,7 @@
  * - GC is unobservable: weak references never clear, and finalizers never run.
  * - `os` and `v8` report fixed values.
  *
- * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in determinism/.
+ * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in this folder.
  */
 import crypto from 'node:crypto';
 import os from 'node:os';
@@ -23,15 +23,15 @@ import {
   replace,
   markActivity,
   notSimulatedStub,
-} from './process.ts';
-import { msg } from '../../base/message.ts';
-import { overrideBuiltin } from './builtins.ts';
-import { installBuffers } from './determinism/buffers.ts';
-import { installSeededCrypto } from './determinism/crypto.ts';
-import { currentLocale, installDates } from './determinism/dates.ts';
-import { installPerformance } from './determinism/performance.ts';
-import { requireInternal } from './internals.ts';
-import { addressOf } from '../../world/dns.ts';
+} from '../process.ts';
+import { msg } from '../../../base/message.ts';
+import { overrideBuiltin } from '../builtins.ts';
+import { installBuffers } from './buffers.ts';
+import { installSeededCrypto } from './crypto.ts';
+import { currentLocale, installDates } from './dates.ts';
+import { installPerformance } from './performance.ts';
+import { requireInternal } from '../internals.ts';
+import { addressOf } from '../../../world/dns.ts';
 
 function fraction(): number {
   const random = currentOrNone()?.random;

@@ -1,24 +1,24 @@
 /**
- * Starts a program in a process: its loader (loader/), its globals, its preloaded modules and its entry
+ * Starts a program in a process: its loader, its globals, its preloaded modules and its entry
  * module. It also checks a program before a run, so that a typo is a usage error instead of a violation.
  */
 import { createRequire } from 'node:module';
 import { posix } from 'node:path';
 import thread from 'node:process';
-import { UsageError } from '../../base/usage_error.ts';
-import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from './builtins.ts';
-import { Mounts, packageOf } from './files.ts';
-import { defineGlobal } from './globals.ts';
-import { closeProcessRoutes } from './host_access.ts';
-import { internalBinding } from './internals.ts';
-import { installIsolation, reachLanguageCore } from './isolation.ts';
-import { compileModule } from './loader/compile.ts';
-import { importExtensions, Loader, parseSpecifier } from './loader/loader.ts';
-import { type PeekResult, Resolver } from './loader/resolve.ts';
-import { installStackTraces } from './loader/stacks.ts';
-import { type Callback, current, currentOrNone, type NodeProcess } from './process.ts';
-import { populateProcessApi } from './process_object.ts';
-import type { ProgramFiles, ProgramOptions } from './protocol.ts';
+import { UsageError } from '../../../base/usage_error.ts';
+import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
+import { Mounts, packageOf } from '../files.ts';
+import { defineGlobal } from '../globals.ts';
+import { closeProcessRoutes } from '../host_access.ts';
+import { internalBinding } from '../internals.ts';
+import { installIsolation, reachLanguageCore } from '../isolation.ts';
+import { compileModule } from './compile.ts';
+import { importExtensions, Loader, parseSpecifier } from './loader.ts';
+import { type PeekResult, Resolver } from './resolve.ts';
+import { installStackTraces } from './stacks.ts';
+import { type Callback, current, currentOrNone, type NodeProcess } from '../process.ts';
+import { populateProcessApi } from '../process_object.ts';
+import type { ProgramFiles, ProgramOptions } from '../protocol.ts';
 
 /** A program's entry module. */
 export interface StartedProgram {

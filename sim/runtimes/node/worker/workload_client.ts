@@ -1,15 +1,15 @@
 /** The worker's side of an async workload: it calls the module's exports, and implements their `client`. */
 import { basename } from 'node:path';
 import { inspect, types } from 'node:util';
-import { nearName } from '../../base/near_name.ts';
-import { refused, type RequestOptions, type RequestResult, type WorkloadPhase } from '../../run/clients.ts';
-import { copyData } from '../../run/datagrams.ts';
-import type { RandomStream } from '../../world/random.ts';
-import type { AsyncClient } from './async_client.ts';
-import { startProgram } from './modules.ts';
-import { asError, captureStack, Exit, locationOf, type NodeProcess } from './process.ts';
-import type { ProgramOptions } from './protocol.ts';
-import type { WorkloadCalls, WorkloadCommand } from './workload.ts';
+import { nearName } from '../../../base/near_name.ts';
+import { refused, type RequestOptions, type RequestResult, type WorkloadPhase } from '../../../run/clients.ts';
+import { copyData } from '../../../run/datagrams.ts';
+import type { RandomStream } from '../../../world/random.ts';
+import type { AsyncClient } from '../async_client.ts';
+import { startProgram } from '../loader/program.ts';
+import { asError, captureStack, Exit, locationOf, type NodeProcess } from '../process.ts';
+import type { ProgramOptions } from '../protocol.ts';
+import type { WorkloadCalls, WorkloadCommand } from '../workload.ts';
 
 type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unknown>>;
 
