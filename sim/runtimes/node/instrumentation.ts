@@ -11,15 +11,17 @@ import { addToggle } from './isolation.ts';
 import { type Callback, current, currentOrNone, type NodeProcess, replace } from './process.ts';
 
 /**
- * An `AsyncLocalStorage` that disables itself when its simulated process ends. Otherwise Node would keep
+ * Returns an `AsyncLocalStorage` that disables itself when its process ends. Otherwise Node would keep
  * propagating its context to every Promise of later runs.
  */
-class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
-  constructor(...args: []) {
-    super(...args);
-    current().keepsContext = true;
-    current().cleanups.add(() => this.disable());
-  }
+function localStorageClassOf(process: NodeProcess): object {
+  return class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
+    constructor(...args: []) {
+      super(...args);
+      process.keepsContext = true;
+      process.cleanups.add(() => this.disable());
+    }
+  };
 }
 
 /** Node's async ids count the resources of the whole thread. A process numbers those that it gets to see. */
@@ -64,7 +66,7 @@ function createHook(process: NodeProcess, callbacks: Readonly<Record<string, Cal
 
 function installAsyncHooks(): void {
   overrideBuiltin('async_hooks', (process) => ({
-    AsyncLocalStorage,
+    AsyncLocalStorage: localStorageClassOf(process),
     createHook: createHook.bind(null, process),
     executionAsyncId: () => process.own(asyncIdsOf).of(asyncHooks.executionAsyncId()),
     triggerAsyncId: () => process.own(asyncIdsOf).of(asyncHooks.triggerAsyncId()),

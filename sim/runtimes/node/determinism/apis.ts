@@ -98,7 +98,7 @@ function installRandom(): void {
   replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
   for (const name of ['prng', 'rng'])
     if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
-  overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues }));
+  overrideBuiltin('crypto', () => ({ getRandomValues: (target: ArrayBufferView) => fill(target) }));
   // `URL.createObjectURL` calls this one.
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
 }

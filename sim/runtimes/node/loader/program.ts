@@ -31,11 +31,13 @@ export interface StartedProgram {
 const requireReal = createRequire(import.meta.url);
 const programs = new WeakMap<NodeProcess, { readonly loader: Loader; readonly start: ProgramOptions }>();
 
-function loaderOf(process: NodeProcess): Loader {
+function programOf(process: NodeProcess) {
   const program = programs.get(process);
   if (program === undefined) throw new Error('internal error: a built-in program has no module loader');
-  return program.loader;
+  return program;
 }
+
+const loaderOf = (process: NodeProcess): Loader => programOf(process).loader;
 
 /**
  * Returns the options for a child process or thread of a program. It sees the same project at the same paths.
@@ -50,7 +52,7 @@ export function childProgram(
     env,
   }: Pick<ProgramOptions, 'args' | 'env'> & { readonly entry: string; readonly source?: string | undefined },
 ): ProgramOptions {
-  const { program, replace = {} } = programs.get(parent)?.start as ProgramOptions;
+  const { program, replace = {} } = programOf(parent).start;
   const loader = loaderOf(parent);
   const child = {
     entry: loader.absolute(entry),
