@@ -332,7 +332,18 @@ function resultOf<More extends object>(
       ? null
       : { data, text: formatExplanation(data).join('\n'), markdown: formatMarkdown(data) };
   };
-  const result = { passed, violations, checks, warnings, faultSchedule, summary, digest, explain, save, ...more };
+  const result = {
+    passed,
+    violations,
+    checks,
+    warnings,
+    faultSchedule,
+    summary,
+    digest,
+    explain,
+    save,
+    ...more,
+  };
   recordings.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },

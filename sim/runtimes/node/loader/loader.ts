@@ -8,7 +8,13 @@ import { builtinOf, isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
 import { reachGlobals } from '../isolation.ts';
 import type { NodeProcess } from '../process.ts';
-import { type CommonJsHost, type CommonJsModule, createModuleClass, makeRequire, type ModuleClass } from './commonjs.ts';
+import {
+  type CommonJsHost,
+  type CommonJsModule,
+  createModuleClass,
+  makeRequire,
+  type ModuleClass,
+} from './commonjs.ts';
 import { type CompiledModule, compileModule, scriptNameOf, type Source } from './compile.ts';
 import { EsModule, ForeignModule } from './esm.ts';
 import type { Resolver } from './resolve.ts';
