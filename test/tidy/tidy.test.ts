@@ -253,7 +253,7 @@ describe('determinism', () => {
 describe('bundling', () => {
   /** Calls that a bundler considers pure, and drops if their result is unused. */
   const pure =
-    /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|set|deleteP|revoke)\w+)?)\([^;]*\);/gm;
+    /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|preventE|set|deleteP|revoke)\w+)?)\([^;]*\);/gm;
   const isStatement = (code: string, at: number): boolean =>
     /[;{}]\s*$/.test(code.slice(Math.max(0, at - 200), at));
 

@@ -8,7 +8,7 @@ import v8 from 'node:v8';
 import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { instantiateBuiltin, requireInternal } from './internals.ts';
 import { addToggle } from './isolation.ts';
-import { type Callback, current, currentOrNone, type NodeProcess, replace } from './process.ts';
+import { type Callback, currentOrNone, type NodeProcess, replace } from './process.ts';
 
 /**
  * Returns an `AsyncLocalStorage` that disables itself when its process ends. Otherwise Node would keep
