@@ -150,17 +150,25 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     this.faults.parseSchedule(schedule, this.lanes);
     schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
     const inject = (action: AnyAction): boolean => this.isSuspended || this.perform(action, true);
+    /** The indexes of the repairs whose triggered fault has not landed yet. */
+    const early = new Set<number>();
     for (const [index, { atNs, trigger, ...action }] of schedule.entries()) {
-      if (trigger === undefined) this.world.scheduleFault(atNs, () => inject(action));
-      else
-        this.awaitTrigger(atNs, trigger, () => {
-          inject(action);
-          // If an edit of the schedule made the fault land after its repair, it must still last as long.
-          const { nowNs } = this;
-          for (const { atNs: dueNs, trigger: _, ...later } of schedule.slice(index + 1))
-            if (dueNs > atNs && dueNs <= nowNs && this.mayRepair(later, action))
-              this.world.scheduleFault(nowNs + dueNs - atNs, () => inject(later));
-        });
+      if (trigger === undefined) {
+        const isIdle = (): boolean => action.kind === 'restart' && !this.machine(action.member).canStart;
+        this.world.scheduleFault(atNs, () => (early.has(index) && isIdle()) || inject(action));
+        continue;
+      }
+      const at = schedule.findIndex((later, i) => i > index && this.mayRepair(later, action));
+      const repair = early.has(at) ? undefined : schedule[at];
+      if (repair !== undefined) early.add(at);
+      this.awaitTrigger(atNs, trigger, () => {
+        inject(action);
+        if (repair === undefined) return;
+        early.delete(at);
+        // If an edit of the schedule made the fault land after its repair, it must still last as long.
+        const { atNs: dueNs, trigger: _, ...late } = repair;
+        if (dueNs > atNs && dueNs <= this.nowNs) this.world.scheduleFault(this.nowNs + dueNs - atNs, () => inject(late));
+      });
     }
   }
 
@@ -173,9 +181,9 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     );
   }
 
-  /** Whether `later` is a repair of everything, or of a machine that `fault` names. */
+  /** Whether `later` ends faults of this kind, everywhere or on a machine that `fault` names. */
   private mayRepair(later: FaultAction, fault: FaultAction): boolean {
-    if (!this.faults.isRepair(later) || this.faults.isRepair(fault)) return false;
+    if (!this.faults.isRepair(later) || this.faults.find(later)?.ends?.includes(fault.kind) !== true) return false;
     const repaired = this.referencesOf(later).map(({ number }) => number);
     return repaired.length === 0 || this.referencesOf(fault).some(({ number }) => repaired.includes(number));
   }

@@ -145,6 +145,7 @@ function passesFor(
     { name: 'knobs', run: resetKnobs },
     // Remove members early, while the run has enough activity for the violation to recur at another time.
     { name: 'members', run: (search) => removeMembers(search, machines) },
+    { name: 'faultSchedule', run: (search) => keepOneTriggered(search, faults) },
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
     { name: 'input', run: (search) => shrinkInput(search, request, true) },
     { name: 'clients', run: removeClients },
@@ -284,6 +285,27 @@ function removeEntries(
     const position = search.attemptFirst(candidates, allows);
     return position < 0 ? null : { position, left: search.current.faultSchedule.filter(selects) };
   });
+}
+
+/** `keepOneTriggered` tries at most this many faults. */
+const triggeredTriedMax = 8;
+
+/**
+ * Tries the last triggered faults alone, each with the repairs that follow it. If a violation needs luck after
+ * its fault, every removal of an earlier fault draws that luck again. It is then faster to remove them all.
+ */
+function keepOneTriggered(search: Search, faults: FaultRegistry): void {
+  const { current } = search;
+  const { faultSchedule: all } = current;
+  const triggered = all.filter((each) => each.trigger !== undefined && !faults.isRepair(each));
+  const times = [...new Set(triggered.map(({ atNs }) => atNs))].slice(-triggeredTriedMax).reverse();
+  if (times.length < 3) return;
+  search.attemptFirst(
+    times.map((timeNs) => {
+      const repairNs = all.find((each) => each.atNs > timeNs && faults.isRepair(each))?.atNs;
+      return { ...current, faultSchedule: all.filter(({ atNs }) => atNs === timeNs || atNs === repairNs) };
+    }),
+  );
 }
 
 function removeFaultPairs(search: Search): void {

@@ -160,13 +160,13 @@ const trigger = { machine: 2, kind: 'write', target: 'state' };
 
 it('a fault that lands late is still repaired after the same time', () => {
   const faultSchedule: ScheduledFault[] = [
-    { atNs: 0, kind: 'kill', member: 2, trigger },
-    { atNs: 60 * nsPerMs, kind: 'restart', member: 2 },
+    { atNs: 60 * nsPerMs, kind: 'kill', member: 2, trigger },
+    { atNs: 80 * nsPerMs, kind: 'restart', member: 2 },
   ];
   const recorded = runScenario({ ...requestOf({ machines: callbacks }), faultSchedule }).info.faultSchedule;
-  const [kill, restart] = recorded.slice(-2);
-  expect([kill?.kind, restart?.kind]).toEqual(['kill', 'restart']);
-  expect((restart?.atNs ?? 0) - (kill?.atNs ?? 0)).toBe(60 * nsPerMs);
+  const [kill, restart] = recorded;
+  expect(recorded.map(({ kind }) => kind)).toEqual(['kill', 'restart']);
+  expect((restart?.atNs ?? 0) - (kill?.atNs ?? 0)).toBe(20 * nsPerMs);
 });
 
 it('a triggered fault survives the removal of the faults that had shifted the run', () => {

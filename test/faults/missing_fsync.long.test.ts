@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { run } from '../../sim/api/library.ts';
 import { chain, chainWithPowerLosses } from './chain.ts';
 
-const seeds = Array.from({ length: 30 }, (_, i) => i + 1);
+const seeds = Array.from({ length: 50 }, (_, i) => i + 1);
 
-it.each(['tail-acks-early', 'head-passes-early'] as const)('frequent power losses expose %s', (bug) => {
+it.each(['tail-acks-early', 'head-passes-early'] as const)('the default nemesis exposes %s', (bug) => {
   const isExposed = (seed: number): boolean =>
-    run(chainWithPowerLosses(bug), { seed }).violations.some(({ id }) => id === 'history/linearizability');
+    run(chain(bug), { seed }).violations.some(({ id }) => id === 'history/linearizability');
   expect(seeds.some(isExposed)).toBe(true);
 });
 
