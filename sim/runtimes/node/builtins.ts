@@ -2,8 +2,10 @@
  * What `require` returns for Node's built-in modules. By default that is the worker thread's own instance,
  * which all processes share. `defineBuiltin` gives each process its own exports instead.
  */
+import type * as Crypto from 'node:crypto';
+import type * as Util from 'node:util';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
-import { inspect } from 'node:util';
+import { requireInternal } from './internals.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isolateSetting, reach } from './isolation.ts';
 import { type Callback, type NodeProcess, notSimulatedStub } from './process.ts';
@@ -53,6 +55,15 @@ const companions: Readonly<Record<string, readonly string[]>> = {
   'assert/strict': ['assert'],
 };
 
+/** The shared objects of a module that no data property of its exports leads to. */
+const hiddenRoots: Readonly<Record<string, (real: never) => unknown[]>> = {
+  util: ({ inspect }: typeof Util) => [inspect.defaultOptions],
+  crypto: ({ webcrypto, subtle }: typeof Crypto) => [webcrypto, subtle],
+  dns: ({ promises }: { readonly promises: object }) => [promises],
+  stream: ({ promises }: { readonly promises: object }) => [promises],
+  http2: () => [requireInternal('internal/http2/core')],
+};
+
 /** A getter and a setter for state that a module keeps in a variable. */
 type Setting = readonly [get: () => unknown, set: (value: unknown) => unknown];
 
@@ -71,7 +82,6 @@ function methods(holder: object, name: string, ...args: unknown[]): Setting {
 const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
   events: (real) => [accessor(real, 'defaultMaxListeners'), accessor(real, 'captureRejections')],
   stream: (real) => [true, false].map((isObjectMode) => methods(real, 'DefaultHighWaterMark', isObjectMode)),
-  buffer: (real) => [accessor(real, 'INSPECT_MAX_BYTES')],
   net: (real) => ['', 'AttemptTimeout'].map((suffix) => methods(real, `DefaultAutoSelectFamily${suffix}`)),
   dns: (real) => [methods(real, 'DefaultResultOrder')],
 };
@@ -83,7 +93,7 @@ export function reachBuiltin(process: NodeProcess, name: string): object {
   const load = (): object => requireReal(`node:${name}`);
   if (process.own(reachedOf).has(name)) return load();
   process.own(reachedOf).add(name);
-  reach(process, name, () => (name === 'util' ? [load(), inspect.defaultOptions] : [load()]));
+  reach(process, name, () => [load(), ...(hiddenRoots[name]?.(load() as never) ?? [])]);
   for (const [get, set] of settings[name]?.(load()) ?? []) isolateSetting(process, get, set);
   for (const each of companions[name] ?? []) reachBuiltin(process, each);
   return load();

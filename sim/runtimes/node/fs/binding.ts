@@ -12,8 +12,8 @@ import { types } from 'node:util';
 import { requireInternal } from '../internals.ts';
 import { type Callback, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { dispatch } from '../protocol.ts';
-import { codedError, fileError, type NativePath, textOf } from './errors.ts';
-import { direntTypes, encodeName, FileCalls, Requests } from './requests.ts';
+import { codedError, encodeName, fileError, type NativePath, textOf } from './errors.ts';
+import { direntTypes, FileCalls, Requests } from './requests.ts';
 import { type Steps, ThreadPool } from './thread_pool.ts';
 import { FSEvent, StatWatcher } from './watchers.ts';
 
@@ -27,15 +27,12 @@ const { validateInt32 } = requireInternal('internal/validators') as {
   readonly validateInt32: (value: unknown, name: string, min: number) => void;
 };
 
-const descriptorCalls = new Set(
-  'close read readBuffers writeBuffer writeBuffers writeString ftruncate fsync fdatasync fstat fchmod fchown futimes'.split(
-    ' ',
-  ),
-);
+/** The functions whose first argument is a descriptor. */
+const descriptorCalls = /^(?:close|read|readBuffers|writeBuffers?|writeString|f[a-z]+)$/;
 
 /** Checks the arguments that Node leaves to its native code. */
 function validate(name: string, args: readonly unknown[]): void {
-  if (descriptorCalls.has(name)) validateInt32(args[0], 'fd', 0);
+  if (descriptorCalls.test(name)) validateInt32(args[0], 'fd', 0);
   const mode = name === 'access' ? args[1] : name === 'copyFile' ? args[2] : undefined;
   if (mode === undefined || mode === null) return;
   if (typeof mode !== 'number')
