@@ -6,7 +6,7 @@ import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts';
 
-/** Pings 25 times as often as it saves. It logs its recovery only after a restart. */
+/** Pings about 20 times as often as it saves. It logs its recovery only after a restart. */
 function replica({ number, disk, after, send, log }: Machine): object {
   const every = (ms: number, work: () => void): void =>
     after(ms, () => {
@@ -16,7 +16,7 @@ function replica({ number, disk, after, send, log }: Machine): object {
   if (disk.read('id') !== null) log('recovering');
   disk.write('id', 'x');
   disk.sync('id', () => undefined);
-  every(20, () => send(3 - number, 'ping'));
+  every(23, () => send(3 - number, 'ping'));
   every(500, () => {
     disk.write('snapshot', 'x');
     disk.sync('snapshot', () => undefined);
