@@ -167,7 +167,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
         early.delete(at);
         // If an edit of the schedule made the fault land after its repair, it must still last as long.
         const { atNs: dueNs, trigger: _, ...late } = repair;
-        if (dueNs > atNs && dueNs <= this.nowNs) this.world.scheduleFault(this.nowNs + dueNs - atNs, () => inject(late));
+        if (dueNs > atNs && dueNs <= this.nowNs)
+          this.world.scheduleFault(this.nowNs + dueNs - atNs, () => inject(late));
       });
     }
   }
@@ -183,7 +184,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   /** Whether `later` ends faults of this kind, everywhere or on a machine that `fault` names. */
   private mayRepair(later: FaultAction, fault: FaultAction): boolean {
-    if (!this.faults.isRepair(later) || this.faults.find(later)?.ends?.includes(fault.kind) !== true) return false;
+    if (!this.faults.isRepair(later) || this.faults.find(later)?.ends?.includes(fault.kind) !== true)
+      return false;
     const repaired = this.referencesOf(later).map(({ number }) => number);
     return repaired.length === 0 || this.referencesOf(fault).some(({ number }) => repaired.includes(number));
   }

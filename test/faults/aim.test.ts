@@ -37,7 +37,10 @@ const scenario = withDefaults(
 
 let faults: ScheduledFault[] = [];
 beforeAll(() => {
-  faults = Array.from({ length: 60 }, (_, seed) => runScenario({ scenario, seed: String(seed) }).info.faultSchedule).flat();
+  faults = Array.from(
+    { length: 60 },
+    (_, seed) => runScenario({ scenario, seed: String(seed) }).info.faultSchedule,
+  ).flat();
 });
 
 const count = (selects: (fault: ScheduledFault) => boolean): number => faults.filter(selects).length;
@@ -60,7 +63,9 @@ it('cuts the power after an output that precedes its fsync', () => {
 });
 
 it('hits another machine than the one at the boundary', () => {
-  expect(count((each) => each.kind === 'kill' && (each.trigger?.machine ?? each.member) !== each.member)).toBeGreaterThan(0);
+  expect(
+    count((each) => each.kind === 'kill' && (each.trigger?.machine ?? each.member) !== each.member),
+  ).toBeGreaterThan(0);
 });
 
 it('hits a machine during its recovery, and during its first start', () => {
