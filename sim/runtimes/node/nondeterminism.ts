@@ -15,16 +15,7 @@ import { parseArgs } from 'node:util';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
-import {
-  type Callback,
-  current,
-  currentOrNone,
-  awaitRealWork,
-  replace,
-  markActivity,
-  notSimulatedStub,
-} from './process.ts';
-import { msg } from '../../base/message.ts';
+import { type Callback, current, currentOrNone, awaitRealWork, replace, markActivity } from './process.ts';
 import { overrideBuiltin } from './builtins.ts';
 import { installBuffers } from './determinism/buffers.ts';
 import { installSeededCrypto } from './determinism/crypto.ts';
@@ -301,10 +292,6 @@ function stampWithMachinesTime(): void {
 
 export function installDeterministicApis(): void {
   stampWithMachinesTime();
-  Object.assign(globalThis, { BroadcastChannel: notSimulatedStub('BroadcastChannel') });
-  Object.assign(Atomics, {
-    waitAsync: notSimulatedStub('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
-  });
   installSeededCrypto();
   installThreadPool();
   installRandom();
