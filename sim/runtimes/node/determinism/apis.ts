@@ -7,7 +7,7 @@
  * - GC is unobservable: weak references never clear, and finalizers never run.
  * - `os` and `v8` report fixed values.
  *
- * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in determinism/.
+ * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in this folder.
  */
 import crypto from 'node:crypto';
 import os from 'node:os';
@@ -15,14 +15,14 @@ import { parseArgs } from 'node:util';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
-import { type Callback, current, currentOrNone, awaitRealWork, replace, markActivity } from './process.ts';
-import { overrideBuiltin } from './builtins.ts';
-import { installBuffers } from './determinism/buffers.ts';
-import { installSeededCrypto } from './determinism/crypto.ts';
-import { currentLocale, installDates } from './determinism/dates.ts';
-import { installPerformance } from './determinism/performance.ts';
-import { requireInternal } from './internals.ts';
-import { addressOf } from '../../world/dns.ts';
+import { type Callback, current, currentOrNone, awaitRealWork, replace, markActivity } from '../process.ts';
+import { overrideBuiltin } from '../builtins.ts';
+import { installBuffers } from './buffers.ts';
+import { installSeededCrypto } from './crypto.ts';
+import { currentLocale, installDates } from './dates.ts';
+import { installPerformance } from './performance.ts';
+import { requireInternal } from '../internals.ts';
+import { addressOf } from '../../../world/dns.ts';
 
 function fraction(): number {
   const random = currentOrNone()?.random;
@@ -89,7 +89,7 @@ function installRandom(): void {
   replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
   for (const name of ['prng', 'rng'])
     if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
-  overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues }));
+  overrideBuiltin('crypto', () => ({ getRandomValues: (target: ArrayBufferView) => fill(target) }));
   // `URL.createObjectURL` calls this one.
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
 }
