@@ -52,7 +52,10 @@ describe('detcd convert', () => {
   it.each([
     [[], "missing required argument 'TRACE'"],
     [['run.detcd'], "missing required argument 'FILE'"],
-    [['run.detcd', 'run.xml'], 'unknown extension. Use one of .detcd, .jsonl.gz, .jsonl, .explanation.json, .json, .html, .md'],
+    [
+      ['run.detcd', 'run.xml'],
+      'unknown extension. Use one of .detcd, .jsonl.gz, .jsonl, .explanation.json, .json, .html, .md',
+    ],
     [['run.detcd', 'run.md'], 'the trace has no explanation'],
     [['no.detcd', 'run.jsonl'], "can't read it"],
     [['run.detcd', 'missing/run.jsonl'], "can't write it"],
