@@ -27,7 +27,7 @@ describe('the report of a run', () => {
     expect(lines.length).toBeLessThanOrEqual(24);
   });
 
-  it('explains each violated property once', () => {
+  it('explains each violated property once, with the root cause next to the verdict', () => {
     const { info } = runScenario({
       scenario: allScenarios[0] as (typeof allScenarios)[0],
       seed: '1',
@@ -36,9 +36,9 @@ describe('the report of a run', () => {
     const violations = ['a/x', 'a/x', 'a/x', 'b/y'].map((id) => createViolation(id, verbatim('wrong'), 0));
     const lines = reportLines({ ...info, verdict: { ...info.verdict, passed: false, violations } });
     expect(lines.filter((line) => /wrong|more violation/.test(line))).toEqual([
-      '  a/x: wrong',
       '  b/y: wrong',
       '  and 2 more violations; see the report',
+      '  a/x: wrong',
     ]);
   });
 
