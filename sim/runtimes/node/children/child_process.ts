@@ -80,7 +80,13 @@ class ProcessHandle implements ActiveHandle {
   private readonly process = current();
   private isRunning = false;
 
-  spawn({ file, args, cwd = '', envPairs = [], stdio }: SpawnOptions): number {
+  /** Node 24 passes the options one by one. */
+  spawn(given: SpawnOptions | string, ...others: unknown[]): number {
+    const [args, cwd, envPairs, stdio] = others;
+    return this.start(typeof given === 'string' ? ({ file: given, args, cwd, envPairs, stdio } as SpawnOptions) : given);
+  }
+
+  private start({ file, args, cwd, envPairs = [], stdio }: SpawnOptions): number {
     const { process } = this;
     const { execArgv, source, rest } = parseCommandLine(args.slice(1));
     const folder = posix.resolve(cwd ?? '');
@@ -199,6 +205,10 @@ class SharedPort {
     reply(this.status, { sharedPort: this.address.port }, null);
   }
 
+  has({ id }: { readonly id: number }): boolean {
+    return this.workers.has(id);
+  }
+
   /** Returns whether that was the last worker. */
   remove({ id }: { readonly id: number }): boolean {
     return this.workers.delete(id) && this.workers.size === 0;
@@ -231,7 +241,11 @@ function load(process: NodeProcess, id: string): unknown {
       process: process.api,
       modules: (name) => load(process, name),
       bindings: {
-        process_wrap: { Process: ProcessHandle },
+        process_wrap: {
+          ...(internalBinding('process_wrap') as object),
+          Process: ProcessHandle,
+          getEnvPairs: () => Object.entries(process.api.env ?? {}).map((pair) => pair.join('=')),
+        },
         pipe_wrap: { ...(internalBinding('pipe_wrap') as object), Pipe: ChildPipe },
         spawn_sync: { spawn: spawnSync },
       },
