@@ -127,7 +127,7 @@ export function unpack({ value, ports: ids }: PortMessage): { value: unknown; po
     if (seen.has(part)) return part;
     seen.add(part);
     if (part instanceof Map) for (const [key, each] of part) part.set(key, restore(each));
-    else if (part instanceof Set) for (const each of [...part]) part.add((part.delete(each), restore(each)));
+    else if (part instanceof Set) for (const each of Array.from(part)) part.add((part.delete(each), restore(each)));
     else for (const [key, each] of Object.entries(part)) Reflect.set(part, key, restore(each));
     return part;
   };
@@ -195,7 +195,7 @@ function onListenersChanged(hook: symbol, isAdded: boolean) {
       endOf(this).setRef(isAdded);
       endOf(this).setFlowing(isAdded);
     }
-    Reflect.apply(Reflect.get(NodeEventTarget.prototype, hook) as Callback, this, [count, type, ...rest]);
+    (Reflect.get(NodeEventTarget.prototype, hook) as Callback).call(this, count, type, ...rest);
   };
 }
 
