@@ -11,8 +11,8 @@
  * An import becomes a variable that the loader assigns (esm.ts). The exporter reports each assignment to an
  * exported variable, which keeps those copies live. Uses of an import therefore need no edit.
  *
- * The result is a generator. Its first step hands over the accessors of the module's variables, at which point its
- * function declarations already exist, as import cycles require. Its second step evaluates the module.
+ * The result is a generator. Its first step hands over the accessors of the module's variables. Its function
+ * declarations then already exist, as import cycles require. Its second step evaluates the module.
  */
 import type { ExportDefaultDeclaration, Identifier, Node, Program, StringLiteral } from '@babel/types';
 
@@ -190,7 +190,7 @@ export class EsmTransform {
   private childrenOf(node: Node): Node[] {
     const children: Node[] = [];
     for (const value of Object.values(node) as unknown[])
-      if (Array.isArray(value)) for (const each of value as (Node | null)[]) each && children.push(each);
+      if (Array.isArray(value)) for (const each of value.filter(Boolean) as Node[]) children.push(each);
       else if (typeof value === 'object' && value !== null && 'type' in value) children.push(value as Node);
     return children;
   }
