@@ -83,7 +83,9 @@ class ProcessHandle implements ActiveHandle {
   /** Node 24 passes the options one by one. */
   spawn(given: SpawnOptions | string, ...others: unknown[]): number {
     const [args, cwd, envPairs, stdio] = others;
-    return this.start(typeof given === 'string' ? ({ file: given, args, cwd, envPairs, stdio } as SpawnOptions) : given);
+    return this.start(
+      typeof given === 'string' ? ({ file: given, args, cwd, envPairs, stdio } as SpawnOptions) : given,
+    );
   }
 
   private start({ file, args, cwd, envPairs = [], stdio }: SpawnOptions): number {

@@ -127,7 +127,8 @@ export function unpack({ value, ports: ids }: PortMessage): { value: unknown; po
     if (seen.has(part)) return part;
     seen.add(part);
     if (part instanceof Map) for (const [key, each] of part) part.set(key, restore(each));
-    else if (part instanceof Set) for (const each of Array.from(part)) part.add((part.delete(each), restore(each)));
+    else if (part instanceof Set)
+      for (const each of Array.from(part)) part.add((part.delete(each), restore(each)));
     else for (const [key, each] of Object.entries(part)) Reflect.set(part, key, restore(each));
     return part;
   };
