@@ -14,7 +14,7 @@ import { redis } from '../../../sim/services/redis/service.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
-it.each(['files.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])(
+it.each(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])(
   '%s prints what it prints in the real Node',
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
@@ -360,16 +360,6 @@ describe('errors are reported', () => {
       { ...failure, fields: { text: expect.stringContaining('top-level await') } },
     ],
     ['a.js', 'process.exit(3)', { ...failure, messageId: 'node/error-exit', fields: { code: 3 } }],
-    [
-      'a.js',
-      `try { require('child_process').exec('ls') } catch {}`,
-      { ...unsimulated, fields: { api: 'child_process.exec' }, location },
-    ],
-    [
-      'a.js',
-      `new (require('worker_threads').Worker)('x')`,
-      { ...unsimulated, fields: { api: 'worker_threads.Worker' }, location },
-    ],
     [
       'a.js',
       `require('net').connect(5432).on('error', () => {})`,

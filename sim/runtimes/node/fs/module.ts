@@ -15,8 +15,10 @@ import { ReadableStream } from 'node:stream/web';
 import { defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import type { Callback, NodeProcess } from '../process.ts';
+import { dispatch } from '../protocol.ts';
 import { bindingsOf, type NativeFileHandle } from './binding.ts';
 import { codedError, orUndefined } from './errors.ts';
+import { installFileResponses } from './http2_files.ts';
 
 type Exports = Record<string, unknown>;
 
@@ -54,7 +56,9 @@ class FsModules {
     return own.exports;
   }
 
-  /** Returns the parts of a shared module that would otherwise lead to the real disk or depend on the host. */
+  /**
+   * Returns the parts of a shared module that would otherwise lead to the real disk or depend on the host.
+   */
   private substitute(id: string): object | undefined {
     if (id === 'internal/blob') return { createBlobFromFilePath: this.readBlob.bind(this) };
     if (id === 'internal/webstreams/adapters') return { newReadableStreamFromStreamBase: webStreamOf };
@@ -71,8 +75,22 @@ class FsModules {
       isWindows: false,
       isMacOS: false,
       defineLazyProperties,
+      deprecate: this.deprecate.bind(this),
     });
     return Object.create(requireInternal(id) as object, overrides);
+  }
+
+  /** Node's own warns once for the whole thread, so only the first run would get the warning. */
+  private deprecate(original: Callback, message: string, code: string): Callback {
+    let hasWarned = false;
+    const warn = (): void => {
+      if (!hasWarned) dispatch(this.process.api, ['emitWarning', [message, 'DeprecationWarning', code]]);
+      hasWarned = true;
+    };
+    return new Proxy(original, {
+      apply: (...args) => (warn(), Reflect.apply(...args)),
+      construct: (...args) => (warn(), Reflect.construct(...args) as object),
+    });
   }
 
   /** Unlike Node's, this Blob holds a copy, so it stays readable after the file has changed. */
@@ -128,6 +146,7 @@ const modulesOf = (process: NodeProcess): FsModules => new FsModules(process);
 
 /** Gives each process its own `node:fs`. */
 export function installFs(): void {
+  installFileResponses();
   for (const id of ['fs', 'fs/promises'])
     defineBuiltin(id, (process) => process.own(modulesOf).require(id) as object);
 }
