@@ -15,6 +15,7 @@ import { startTimer } from '../event_loop.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
 import { currentOrNone } from '../process.ts';
 import { ChannelHandle, getaddrinfo, getnameinfo } from './dns.ts';
+import { installHttp2Ticks } from './http2_ticks.ts';
 import { installHttpParsers } from './http_parsers.ts';
 import { PipeHandle, TcpHandle } from './socket_handles.ts';
 import { ignoreOtherMethods, SecureContext, TlsHandle } from './tls_handle.ts';
@@ -48,15 +49,18 @@ export function installNetwork(): void {
     replaceIn('tls_wrap', { wrap, TLSWrap: TlsHandle }).TLSWrap.prototype,
   );
   ignoreOtherMethods(SecureContext.prototype, replaceIn('crypto', { SecureContext }).SecureContext.prototype);
-  // The idle timeouts of sockets and of HTTP/2 sessions and streams.
+  // The idle timeouts of sockets and of HTTP/2 sessions and streams. Node 24 uses the second function.
   Object.assign(requireInternal('internal/timers') as object, {
     setUnrefTimeout: (callback: () => void, delayMs: number) => startTimer(callback, delayMs).unref(),
+    reuseOrCreateUnrefTimeout: (_: unknown, callback: (owner: unknown) => void, delayMs: number, owner: unknown) =>
+      startTimer(() => callback(owner), delayMs).unref(),
   });
   // The `date` header, which Node would cache for the whole thread.
   Object.assign(requireInternal('internal/http') as object, {
     utcDate: () => new Date(currentOrNone()?.wallMs ?? 0).toUTCString(),
   });
   installHttpParsers();
+  installHttp2Ticks();
   // `net` would load these on first use, during whichever process happens to run.
   for (const name of ['dns', 'cluster']) requireInternal(name);
 }

@@ -11,6 +11,7 @@
 import { internalBinding, requireInternal } from '../internals.ts';
 import { current, markActivity, type NodeProcess, soon } from '../process.ts';
 import { errno } from './addresses.ts';
+import { withinRead } from './http2_ticks.ts';
 
 /** Reports that an operation has ended, with 0 or a negative error number. */
 export type Completion = (status: number) => void;
@@ -18,7 +19,15 @@ export type Completion = (status: number) => void;
 /** The object that Node passes along with an operation. */
 export interface Request {
   oncomplete?: ((status: number, ...results: unknown[]) => void) | undefined;
+  /** In a request that a write returns: its status if it is over already. */
+  writeStatus?: number | null;
 }
+
+/**
+ * A write has one of two conventions. Older versions of Node pass a request, and get a status. Newer ones pass
+ * null, and get a request instead of a status if the write is not over at once.
+ */
+export type WriteResult = number | Request;
 
 /** The parts of Node's native JSStream that are used here. */
 export interface NativeStream {
@@ -31,18 +40,31 @@ export interface NativeStream {
   useUserBuffer(buffer: Uint8Array): void;
   readStart(): number;
   readStop(): number;
-  writeBuffer(request: Request, bytes: Uint8Array): number;
+  writeBuffer(request: Request | null, bytes: Uint8Array): WriteResult;
   shutdown(request: Request): number;
 }
 
 /** Node passes the results of reads and writes in the shared array `streamBaseState`. */
 export const streamBinding = internalBinding('stream_wrap') as Readonly<
   Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync', number> &
-    Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & { streamBaseState: Int32Array }
+    Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & { streamBaseState: Int32Array; kLastWriteErr?: number }
 >;
 
 const { JSStream } = internalBinding('js_stream') as { readonly JSStream: new () => NativeStream };
 const { symbols } = requireInternal('internal/async_hooks') as { readonly symbols: { owner_symbol: symbol } };
+
+/** Writes to any native stream. Returns the status if the write is over, and otherwise calls `onComplete` later. */
+export function writeTo(stream: NativeStream, bytes: Uint8Array, onComplete: Completion): number | null {
+  const { WriteWrap, streamBaseState, kLastWriteWasAsync, kLastWriteErr } = streamBinding;
+  if (kLastWriteErr === undefined) {
+    const status = stream.writeBuffer(Object.assign(new WriteWrap(), { oncomplete: onComplete }), bytes) as number;
+    return status === 0 && streamBaseState[kLastWriteWasAsync] !== 0 ? null : status;
+  }
+  const result = stream.writeBuffer(null, bytes);
+  if (typeof result === 'number') return result;
+  result.oncomplete = onComplete;
+  return streamBaseState[kLastWriteErr] === 0 ? (result.writeStatus ?? null) : (streamBaseState[kLastWriteErr] as number);
+}
 
 /** Returns the socket or server that Node has built on a handle. The caller states its type. */
 export const ownerOf = (handle: object): unknown => Reflect.get(handle, symbols.owner_symbol);
@@ -117,7 +139,7 @@ export abstract class StreamHandle extends JSStream {
       markActivity();
       if (typeof input !== 'number') {
         if (input.length > this.readBytesMax) inbox.unshift(input.subarray(this.readBytesMax));
-        this.readBuffer(input.subarray(0, this.readBytesMax));
+        withinRead(() => this.readBuffer(input.subarray(0, this.readBytesMax)));
         continue;
       }
       this.onreadstop();
@@ -151,16 +173,18 @@ export abstract class StreamHandle extends JSStream {
     return this.sendEnd(this.completionOf(request));
   }
 
-  override writeBuffer(request: Request, bytes: Uint8Array): number {
-    const { streamBaseState, kBytesWritten, kLastWriteWasAsync } = streamBinding;
+  override writeBuffer(given: Request | null, bytes: Uint8Array): WriteResult {
+    const { streamBaseState, kBytesWritten, kLastWriteWasAsync, kLastWriteErr } = streamBinding;
+    const request = given ?? { writeStatus: null };
     const status = this.write(bytes, this.completionOf(request));
     streamBaseState[kBytesWritten] = bytes.length;
-    streamBaseState[kLastWriteWasAsync] = Number(status === null);
-    return status ?? 0;
+    if (kLastWriteErr === undefined) streamBaseState[kLastWriteWasAsync] = Number(status === null);
+    else streamBaseState[kLastWriteErr] = 0;
+    return status ?? (given === null ? request : 0);
   }
 
   /** Unless `areBuffers`, each chunk is followed by its encoding. */
-  writev(request: Request, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): number {
+  writev(request: Request | null, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): WriteResult {
     const buffers = chunks.flatMap((chunk, i) => {
       if (!areBuffers && i % 2 === 1) return [];
       return [typeof chunk === 'string' ? Buffer.from(chunk, chunks[i + 1] as BufferEncoding) : chunk];
@@ -168,19 +192,19 @@ export abstract class StreamHandle extends JSStream {
     return this.writeBuffer(request, Buffer.concat(buffers));
   }
 
-  writeUtf8String(request: Request, text: string): number {
+  writeUtf8String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text));
   }
 
-  writeLatin1String(request: Request, text: string): number {
+  writeLatin1String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text, 'latin1'));
   }
 
-  writeAsciiString(request: Request, text: string): number {
+  writeAsciiString(request: Request | null, text: string): WriteResult {
     return this.writeLatin1String(request, text);
   }
 
-  writeUcs2String(request: Request, text: string): number {
+  writeUcs2String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text, 'utf16le'));
   }
 

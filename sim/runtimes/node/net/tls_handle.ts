@@ -8,7 +8,7 @@ import { formatHello, type Hello, parseHello } from '../../../world/tls.ts';
 import { internalBinding } from '../internals.ts';
 import { type Callback, notSimulatedStub, soon } from '../process.ts';
 import { errno } from './addresses.ts';
-import { type Completion, type NativeStream, ownerOf, StreamHandle, streamBinding } from './stream_handle.ts';
+import { type Completion, type NativeStream, ownerOf, StreamHandle, streamBinding, writeTo } from './stream_handle.ts';
 
 const { parseX509 } = internalBinding('crypto') as { parseX509: (bytes: Buffer) => { toLegacy(): object } };
 const noEncryption = msg('node/advice-no-encryption', 'TLS connections have no keys');
@@ -246,12 +246,13 @@ export class TlsHandle extends StreamHandle {
   }
 
   private transmit(bytes: Uint8Array | null, onComplete: Completion): number | null {
-    const { WriteWrap, ShutdownWrap, streamBaseState, kLastWriteWasAsync } = streamBinding;
-    const request = bytes === null ? new ShutdownWrap() : new WriteWrap();
-    request.oncomplete = (status) => this.onTransmitted(status);
+    const { transport } = this;
+    const oncomplete: Completion = (result) => this.onTransmitted(result);
     const status =
-      bytes === null ? this.transport.shutdown(request) : this.transport.writeBuffer(request, bytes);
-    if (status !== 0 || (bytes !== null && streamBaseState[kLastWriteWasAsync] === 0)) return status;
+      bytes === null
+        ? transport.shutdown(Object.assign(new streamBinding.ShutdownWrap(), { oncomplete }))
+        : writeTo(transport, bytes, oncomplete);
+    if (status !== null && (bytes !== null || status !== 0)) return status;
     this.inProgress = onComplete;
     return null;
   }

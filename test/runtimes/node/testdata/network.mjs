@@ -91,6 +91,12 @@ const probes = {
     await new Promise((done) => session.setTimeout(20, done));
     return body;
   },
+  async 'HTTP/2 body after awaiting the headers'() {
+    const server = http2.createServer((request, response) => setTimeout(() => response.end('body'), 1));
+    const stream = http2.connect(`http://${host}:${(await open(server)).port}`).request();
+    await once(stream, 'response');
+    return text(stream);
+  },
   async 'Unix socket'() {
     const path = `${fs.mkdtempSync('/tmp/socket-')}/s`;
     const server = net.createServer((socket) => socket.end('hello'));

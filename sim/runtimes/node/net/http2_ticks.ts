@@ -1,0 +1,48 @@
+/**
+ * Runs ticks and Promises between the frames of one HTTP/2 read. Node does that after every callback from
+ * native code that no other callback encloses. A simulated read is always enclosed in one, so without this,
+ * `await once(stream, 'response')` would continue only after the body in the same read has come and gone.
+ */
+import thread from 'node:process';
+import { internalBinding } from '../internals.ts';
+import { type Callback, replace } from '../process.ts';
+
+const runTicks = Reflect.get(thread, '_tickCallback') as () => void;
+let isInRead = false;
+
+/** Passes bytes to a stream's reader. None of the program's code may be on the stack. */
+export function withinRead(read: () => void): void {
+  const wasInRead = isInRead;
+  isInRead = true;
+  try {
+    read();
+  } finally {
+    isInRead = wasInRead;
+  }
+}
+
+/** Only the callback for headers gets this, because a program's own calls can cause the others. */
+function withTicks(callback: Callback): Callback {
+  if (callback.name !== 'onSessionHeaders') return callback;
+  return function (this: unknown, ...args) {
+    const mayRunTicks = isInRead;
+    isInRead = false;
+    try {
+      callback.apply(this, args);
+      if (mayRunTicks) runTicks();
+    } finally {
+      isInRead = mayRunTicks;
+    }
+  };
+}
+
+/** Call this before `node:http2` loads. */
+export function installHttp2Ticks(): void {
+  replace(
+    internalBinding('http2') as object,
+    'setCallbackFunctions',
+    (set) =>
+      (...callbacks: Callback[]) =>
+        set(...callbacks.map(withTicks)),
+  );
+}
