@@ -52,8 +52,12 @@ export function installNetwork(): void {
   // The idle timeouts of sockets and of HTTP/2 sessions and streams. Node 24 uses the second function.
   Object.assign(requireInternal('internal/timers') as object, {
     setUnrefTimeout: (callback: () => void, delayMs: number) => startTimer(callback, delayMs).unref(),
-    reuseOrCreateUnrefTimeout: (_: unknown, callback: (owner: unknown) => void, delayMs: number, owner: unknown) =>
-      startTimer(() => callback(owner), delayMs).unref(),
+    reuseOrCreateUnrefTimeout: (
+      _: unknown,
+      callback: (owner: unknown) => void,
+      delayMs: number,
+      owner: unknown,
+    ) => startTimer(() => callback(owner), delayMs).unref(),
   });
   // The `date` header, which Node would cache for the whole thread.
   Object.assign(requireInternal('internal/http') as object, {

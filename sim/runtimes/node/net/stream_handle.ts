@@ -47,7 +47,10 @@ export interface NativeStream {
 /** Node passes the results of reads and writes in the shared array `streamBaseState`. */
 export const streamBinding = internalBinding('stream_wrap') as Readonly<
   Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync', number> &
-    Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & { streamBaseState: Int32Array; kLastWriteErr?: number }
+    Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & {
+      streamBaseState: Int32Array;
+      kLastWriteErr?: number;
+    }
 >;
 
 const { JSStream } = internalBinding('js_stream') as { readonly JSStream: new () => NativeStream };
@@ -57,13 +60,18 @@ const { symbols } = requireInternal('internal/async_hooks') as { readonly symbol
 export function writeTo(stream: NativeStream, bytes: Uint8Array, onComplete: Completion): number | null {
   const { WriteWrap, streamBaseState, kLastWriteWasAsync, kLastWriteErr } = streamBinding;
   if (kLastWriteErr === undefined) {
-    const status = stream.writeBuffer(Object.assign(new WriteWrap(), { oncomplete: onComplete }), bytes) as number;
+    const status = stream.writeBuffer(
+      Object.assign(new WriteWrap(), { oncomplete: onComplete }),
+      bytes,
+    ) as number;
     return status === 0 && streamBaseState[kLastWriteWasAsync] !== 0 ? null : status;
   }
   const result = stream.writeBuffer(null, bytes);
   if (typeof result === 'number') return result;
   result.oncomplete = onComplete;
-  return streamBaseState[kLastWriteErr] === 0 ? (result.writeStatus ?? null) : (streamBaseState[kLastWriteErr] as number);
+  return streamBaseState[kLastWriteErr] === 0
+    ? (result.writeStatus ?? null)
+    : (streamBaseState[kLastWriteErr] as number);
 }
 
 /** Returns the socket or server that Node has built on a handle. The caller states its type. */
@@ -184,7 +192,11 @@ export abstract class StreamHandle extends JSStream {
   }
 
   /** Unless `areBuffers`, each chunk is followed by its encoding. */
-  writev(request: Request | null, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): WriteResult {
+  writev(
+    request: Request | null,
+    chunks: readonly (string | Uint8Array)[],
+    areBuffers: boolean,
+  ): WriteResult {
     const buffers = chunks.flatMap((chunk, i) => {
       if (!areBuffers && i % 2 === 1) return [];
       return [typeof chunk === 'string' ? Buffer.from(chunk, chunks[i + 1] as BufferEncoding) : chunk];

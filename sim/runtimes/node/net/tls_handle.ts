@@ -8,7 +8,14 @@ import { formatHello, type Hello, parseHello } from '../../../world/tls.ts';
 import { internalBinding } from '../internals.ts';
 import { type Callback, notSimulatedStub, soon } from '../process.ts';
 import { errno } from './addresses.ts';
-import { type Completion, type NativeStream, ownerOf, StreamHandle, streamBinding, writeTo } from './stream_handle.ts';
+import {
+  type Completion,
+  type NativeStream,
+  ownerOf,
+  StreamHandle,
+  streamBinding,
+  writeTo,
+} from './stream_handle.ts';
 
 const { parseX509 } = internalBinding('crypto') as { parseX509: (bytes: Buffer) => { toLegacy(): object } };
 const noEncryption = msg('node/advice-no-encryption', 'TLS connections have no keys');
