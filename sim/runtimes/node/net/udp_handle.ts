@@ -67,7 +67,7 @@ export class UdpHandle implements ActiveHandle {
     return this.bindTo(6, address, port, flags);
   }
 
-  private bindTo(family: 4 | 6, address: string, port: number, flags: number): number {
+  private bindTo(family: 4 | 6, address: string, port: number | string, flags: number): number {
     const { process } = this;
     if (isIP(address) !== family || this.local !== null) return errno('EINVAL');
     const ip = normalize(address);
