@@ -2,7 +2,7 @@
 import { Socket } from 'node:net';
 import { msg } from '../../../base/message.ts';
 import { errno } from '../net/addresses.ts';
-import { type Completion, type Request, StreamHandle } from '../net/stream_handle.ts';
+import { type Completion, type Request, StreamHandle, type WriteResult } from '../net/stream_handle.ts';
 import { type ActiveHandle, notSimulatedStub, soon } from '../process.ts';
 import type { PortMessage } from '../task_ports.ts';
 import type { TaskCalls } from '../tasks.ts';
@@ -79,11 +79,11 @@ export class ChildPipe extends StreamHandle implements ActiveHandle {
     return 0;
   }
 
-  override writeBuffer(request: Request, bytes: Uint8Array, handle?: unknown): number {
+  override writeBuffer(request: Request | null, bytes: Uint8Array, handle?: unknown): WriteResult {
     return handle ? refuseHandle() : super.writeBuffer(request, bytes);
   }
 
-  override writeUtf8String(request: Request, text: string, handle?: unknown): number {
+  override writeUtf8String(request: Request | null, text: string, handle?: unknown): WriteResult {
     return this.writeBuffer(request, Buffer.from(text), handle);
   }
 

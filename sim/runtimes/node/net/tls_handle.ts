@@ -92,7 +92,7 @@ export class TlsHandle extends StreamHandle {
   declare onerror: (error: Error) => void;
   declare oncertcb: (hello: { servername: string }) => void;
   declare ALPNCallback?: (offered: Buffer) => number | undefined;
-  declare sni_context?: SecureContext;
+  declare sni_context?: unknown;
 
   private readonly transport: NativeStream & { readonly writeQueueSize?: number };
   private context: SecureContext;
@@ -167,6 +167,7 @@ export class TlsHandle extends StreamHandle {
     this.received = this.received.slice(length);
     if (!this.isServer) return this.establish(hello.protocols?.[0]);
     this.servername = hello.servername;
+    Object.assign(ownerOf(this) as object, { servername: this.getServername() });
     if (this.hasCertCallback) this.oncertcb({ servername: hello.servername ?? '' });
     else this.certCbDone();
   }
@@ -180,6 +181,8 @@ export class TlsHandle extends StreamHandle {
 
   /** Continues a server's handshake, after its SNICallback if it has one. */
   certCbDone(): void {
+    if (this.sni_context !== undefined && !(this.sni_context instanceof SecureContext))
+      return this.onerror(new TypeError('Invalid SNI context'));
     const { protocols: offered = [], certificate } = this.peer as Hello;
     const negotiates = offered.length > 0 && (this.ALPNCallback !== undefined || this.protocols.length > 0);
     const protocol = negotiates ? this.selectProtocol(offered) : undefined;
