@@ -5,7 +5,7 @@ import { h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
-/** The faults of a run that was not shrunk can be many. The timeline lists all of them. */
+/** Unless all faults are necessary, the list has little more than those of the diagram. The timeline has all. */
 const listedMax = 6;
 
 /** Renders the faults, the first difference from the passing run, and the decisive fault's window. */
@@ -14,7 +14,7 @@ export function faultSummary(explanation: Explanation): HTMLElement {
   const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
   const listed = [...faults.entries()]
     .toSorted(([a], [b]) => Number(drawn.has(b)) - Number(drawn.has(a)))
-    .slice(0, listedMax)
+    .slice(0, shrunk?.isMinimal === true ? listedMax : Math.min(listedMax, Math.max(3, drawn.size)))
     .toSorted(([a], [b]) => a - b);
   const items = listed.map(([index, fault]) =>
     h(
@@ -94,7 +94,7 @@ function windowChart({ trials, fromNs, toNs }: FaultWindow): SVGElement {
     .attr('rx', 9);
   root
     .selectAll('.trial')
-    .data(trials)
+    .data(trials.toSorted((a, b) => Number(a.fails) - Number(b.fails)))
     .join('path')
     .attr('class', ({ fails }) => `trial ${fails ? 'fails' : 'passes'}`)
     .attr('transform', ({ atNs }) => `translate(${x(atNs)},${chart.axisY})`)

@@ -11,6 +11,8 @@ import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Theme } from '../drawing/theme.ts';
+import { describeRole, describeTerm } from '../model/describe_event.ts';
+import { Role, spanAt } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translatedGuarantee, translatedMessage } from '../model/text.ts';
 import { languageSwitch, logo } from '../page/header.ts';
@@ -45,7 +47,7 @@ export function reportPage(model: RunModel, explanation: Explanation, theme: The
     replaceChildren(details, ...stepDetails(explanation, step, linkTo(step)));
     details.scrollTop = 0;
   };
-  const diagram = new SequenceDiagram(explanation, (step, row) => {
+  const diagram = new SequenceDiagram(explanation, statesAtViolation(model, explanation), (step, row) => {
     show(step);
     // In one column, the details would be out of sight below the diagram.
     (matchMedia(narrow).matches ? row : side).append(details);
@@ -81,19 +83,30 @@ export function reportPage(model: RunModel, explanation: Explanation, theme: The
   );
 }
 
+/** Describes the role of each column's machine when the violation occurred, or '' if it has none. */
+function statesAtViolation(model: RunModel, { columns, violation }: Explanation): string[] {
+  return columns.map(({ lanes: [lane = -1, ...others] }) => {
+    const span = spanAt(model.lives.get(lane)?.roles ?? [], Math.min(violation.atNs, model.durationNs - 1));
+    if (others.length > 0 || span === undefined || span.role === Role.none) return '';
+    return [describeRole(span), describeTerm(model, lane, span.term)].filter((part) => part !== '').join(', ');
+  });
+}
+
 function headline({ info }: RunModel, { violation, guarantee }: Explanation): HTMLElement {
   const { id, location } = violation;
+  // The message of a property that the user named may say no more than that it returned false.
+  const [, name] = /^(?:always|eventually)\/(.+)/.exec(id) ?? [];
   const others = new Set(info.verdict.violations.map((each) => each.id).filter((each) => each !== id));
   const notes = [
     location === undefined ? '' : `${location.file}:${location.line}`,
     translatedGuarantee({ id, guarantee }),
-    others.size === 0 ? '' : t`also failed: ${[...others].join(', ')}`,
+    others.size === 0 ? '' : t`also failed: ${[...others].slice(0, 2).join(', ')}` + (others.size > 2 ? ` + ${others.size - 2}` : ''),
     info.input === undefined ? '' : t`input: ${info.input}`,
   ];
   return h(
     'section',
     { class: 'report-headline', 'aria-label': t`Violation` },
-    h('p', { class: 'report-message' }, translatedMessage(violation)),
+    h('p', { class: 'report-message' }, name === undefined ? '' : `${name}: `, translatedMessage(violation)),
     h(
       'p',
       { class: 'report-property' },

@@ -6,6 +6,7 @@
  * layout changes. A row has one step, so its label may be wider than its arrow.
  */
 import { scalePoint, select, type Selection } from 'd3';
+import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { Explanation, MessageFate, MessageStep, Step } from '../../sim/trace/explanation.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
 import { t } from '../model/text.ts';
@@ -42,8 +43,11 @@ export class SequenceDiagram {
   private readonly layer: Selection<SVGElement, unknown, null, undefined>;
   private readonly onSelect: (step: Step, row: HTMLElement) => void;
 
-  /** `onSelect` is called when the user selects a step, with the row that holds it. */
-  constructor(explanation: Explanation, onSelect: (step: Step, row: HTMLElement) => void) {
+  /**
+   * `states` describes each column's machine at the time of the violation, or is empty. `onSelect` is called
+   * when the user selects a step, with the row that holds it.
+   */
+  constructor(explanation: Explanation, states: readonly string[], onSelect: (step: Step, row: HTMLElement) => void) {
     this.explanation = explanation;
     this.onSelect = onSelect;
     this.rows = reportRows(explanation);
@@ -63,7 +67,7 @@ export class SequenceDiagram {
     const list = h(
       'ol',
       { style: `--rows: ${this.rows.length}`, onkeydown: (event) => this.onKey(event as KeyboardEvent) },
-      ...this.rows.map((row) => this.row(row)),
+      ...this.rows.flatMap((row) => [row.failing?.kind === 'violation' ? this.stateRow(states) : null, this.row(row)]),
     );
     this.body = h('div', { class: 'sequence-body' }, layer, list);
     const isCompared = explanation.passing !== undefined;
@@ -151,6 +155,14 @@ export class SequenceDiagram {
     );
   }
 
+  private stateRow(states: readonly string[]): HTMLElement | null {
+    if (states.every((state) => state === '')) return null;
+    const cells = this.explanation.columns.map(({ name }, at) =>
+      h('span', {}, states[at] === '' ? null : h('span', {}, h('span', { class: 'unseen' }, `${name}: `), states[at])),
+    );
+    return h('li', { class: 'states' }, h('p', { class: 'sequence-states' }, ...cells));
+  }
+
   private button(step: Step, run: string, ...children: readonly Child[]): HTMLElement {
     const kinds = `step ${run} is-${step.kind} ${step.isEvidence === true ? 'is-evidence' : ''} ${columnsOf(step).length === 0 ? 'is-global' : ''}`;
     const button = h(
@@ -170,7 +182,7 @@ export class SequenceDiagram {
     return h(
       'span',
       { class: 'step-label' },
-      h('span', { class: 'unseen' }, `${describePlace(this.explanation, step)} `),
+      h('span', { class: 'step-place unseen' }, `${describePlace(this.explanation, step)} `),
       tag === undefined ? null : h('span', { class: 'step-tag' }, `${tag} `),
       ...textOf(step),
     );
@@ -192,15 +204,15 @@ export class SequenceDiagram {
     const left = area.left - origin.left;
     const scale = scalePoint(columns.keys(), [left, left + area.width]).padding(0.5);
     const xOf = (column: number): number => Math.round(scale(column) ?? left) + 0.5;
-    const placed = steps.flatMap((step): PlacedStep[] => {
-      const button = this.buttons.get(step);
-      const label = button?.querySelector<HTMLElement>('.step-label');
-      if (button === undefined || label == null) return [];
-      const xs = columnsOf(step).map(xOf);
-      const middle = xs.length === 0 ? area.width / 2 : (Math.min(...xs) + Math.max(...xs)) / 2 - left;
-      label.style.left = `${Math.max(0, Math.min(middle - label.offsetWidth / 2, area.width - label.offsetWidth - 1))}px`;
+    const labels = steps.flatMap((step) => {
+      const label = this.buttons.get(step)?.querySelector<HTMLElement>('.step-label');
+      return label == null ? [] : [{ step, label }];
+    });
+    const lifelines = columns.map((_, column) => xOf(column) - left);
+    for (const { step, label } of labels) placeLabel(step, label, lifelines, area.width);
+    const placed = labels.map(({ step, label }): PlacedStep => {
       const { top, bottom } = label.getBoundingClientRect();
-      return [{ step, top: top - origin.top, bottom: bottom - origin.top }];
+      return { step, top: top - origin.top, bottom: bottom - origin.top };
     });
     const shapes = [
       ...columns.map((_, column) => ({ kind: 'lifeline', path: `M${xOf(column)} 0V${origin.height}` })),
@@ -216,6 +228,23 @@ export class SequenceDiagram {
   }
 }
 
+/**
+ * Centres a label on its step's lifelines, as far as `width` allows. If the box of a local step then covers
+ * another lifeline too, it also names its own.
+ */
+function placeLabel(step: Step, label: HTMLElement, lifelines: readonly number[], width: number): void {
+  const xs = columnsOf(step).map((column) => lifelines[column] ?? 0);
+  const middle = xs.length === 0 ? width / 2 : (Math.min(...xs) + Math.max(...xs)) / 2;
+  const leftOf = (): number => Math.max(0, Math.min(middle - label.offsetWidth / 2, width - label.offsetWidth - 1));
+  if (step.kind !== 'message' && step.kind !== 'fault' && step.kind !== 'violation') {
+    const place = label.querySelector('.step-place');
+    place?.classList.add('unseen');
+    const [start, end] = [leftOf(), leftOf() + label.offsetWidth];
+    place?.classList.toggle('unseen', lifelines.filter((x) => x > start && x < end).length < 2);
+  }
+  label.style.left = `${leftOf()}px`;
+}
+
 /** Renders a step's label. A message's is followed by its response and by what the network did. */
 function textOf(step: Step): Child[] {
   const text = h('bdi', { class: 'step-text' }, shortLabel(step.label));
@@ -227,13 +256,22 @@ function textOf(step: Step): Child[] {
       ? null
       : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate, step.atNs)}`);
   const { reply } = step;
-  if (reply === undefined) return [text, note(step.fate)];
+  const sent = note(step.fate) ?? slowNote(step);
+  if (reply === undefined) return [text, sent];
   return [
     text,
-    note(step.fate),
+    sent,
     h('span', { class: 'step-reply' }, ' \u21d2 ', h('bdi', {}, shortLabel(reply.label))),
     note(reply.fate),
   ];
+}
+
+const slowNs = 100_000_000;
+
+/** Points out a long transit time, which a horizontal arrow would hide. */
+function slowNote({ atNs, fate: { arrivedNs = atNs } }: MessageStep): Child {
+  if (arrivedNs - atNs < slowNs) return null;
+  return h('span', { class: 'step-fate delayed' }, ' \u2014 ', t`arrived after ${formatShortDuration(arrivedNs - atNs)}`);
 }
 
 const bandWidth = 18;
@@ -284,5 +322,7 @@ function arrow(fromX: number, toX: number, y: number, status: MessageFate['statu
   return [
     { kind: `arrow ${status} ${style}`, path: `M${fromX} ${y}H${endX}` },
     { kind: `tip ${status} ${style}`, path: tip },
+    // The dot marks the sender of an arrow that crosses other lifelines.
+    ...(style === '' ? [{ kind: `tail ${status}`, path: `M${fromX} ${y}h0` }] : []),
   ];
 }
