@@ -120,8 +120,6 @@ function overridesFor(name: string, real: object): object {
         parentPort: null,
         workerData: null,
       };
-    case 'dgram':
-      return refused(msg('node/advice-tcp', 'use TCP'));
     default:
       return {};
   }

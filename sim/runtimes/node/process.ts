@@ -31,7 +31,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Located, SystemCalls } from './system_calls.ts';
-import { trackCallSites, withCallSite } from './call_sites.ts';
+import { keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -126,6 +126,8 @@ export class NodeProcess {
   idleIterations = 1;
   /** Whether the process uses AsyncLocalStorage. If so, callbacks must be bound to their async context. */
   keepsContext = false;
+  /** Whether other processes may listen on the same ports, as the workers of a cluster do. */
+  sharesPorts = false;
   /** Whether the entry module is suspended in a top-level await. */
   isLoading = false;
   /** See `process.setUncaughtExceptionCaptureCallback`. */
@@ -229,9 +231,10 @@ export class NodeProcess {
   awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
     const handle: ActiveHandle = { what: 'operation' };
     this.activeHandles.add(handle);
+    const located = this.spec.capture === 'sources' ? keepOrigin(work) : work;
     return this.bound((...args: Args) => {
       this.activeHandles.delete(handle);
-      work(...args);
+      located(...args);
     });
   }
 
