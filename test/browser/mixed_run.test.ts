@@ -97,6 +97,7 @@ describePage('a run of several services', (stage) => {
     const { page, errors } = await stage.browser.open(await view('runs/mixed-1'), {
       reducedMotion: 'reduce',
     });
+    await page.getByRole('link', { name: 'Full timeline' }).click();
     await page.waitForSelector('.lane-label');
     const names = (await page.locator('.lane-name').allTextContents()).filter(
       (name) => name !== '' && name !== 'calls',

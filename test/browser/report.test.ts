@@ -1,11 +1,12 @@
 /** The report of a failing run, opened from a file as a user would. */
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { recordOutcome } from '../../sim/api/suite_index.ts';
-import { detcdIn } from '../cli/run_here.ts';
+import { bin } from '../cli/run_here.ts';
 import { lostResponse, shop, writer } from '../report/programs.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
 import { root } from '../tidy/sources.ts';
@@ -22,9 +23,10 @@ const isUnique = "unique(logs('taken'), 'item')";
 const hostile = '</script><img src=x onerror=document.title=1><svg/onload=document.title=1>';
 
 /** The tutorial's billing test, with the fault that its picture shows. */
-const billing = `import { etcd, node, scenario, unique } from 'detcd';
-export default scenario({
-  name: 'an invoice is charged once',
+const billing = `import { etcd, node, simTest, unique } from 'detcd';
+simTest('an invoice is charged once', {
+  seeds: 1,
+  shrinkAttempts: 0,
   machines: {
     etcd: etcd({ members: 3 }),
     worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
@@ -32,7 +34,7 @@ export default scenario({
   durationMs: 7000,
   *nemesis(nemesis) {
     const charge = yield* nemesis.untilLog('invoice: 2');
-    nemesis.isolate(charge!.machine);
+    nemesis.isolate(charge.machine);
   },
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
 });
@@ -66,7 +68,7 @@ describePage('the report of a failing run', (stage) => {
       'package.json': '{ "type": "module" }',
       'writer.mjs': writer,
       'worker.ts': /```ts\n(\/\/ worker\.ts\n[^]*?)```/.exec(tutorial)?.[1] ?? '',
-      'billing.ts': billing,
+      'billing.test.js': billing,
       'good-put.ts': goodPut,
       'lost-response.ts': lostResponse(isUnique),
       'plain-assert.ts': lostResponse("assert.equal(logs('taken').length, 3)"),
@@ -76,10 +78,16 @@ describePage('the report of a failing run', (stage) => {
     for (const [name, content] of Object.entries(files)) stage.files.write(name, content);
   });
 
-  /** Runs a failing scenario, once, and opens its report. The page must log no error and load no other file. */
+  /** Runs a failing scenario or test file, once, and opens its report. The page must log no error and load no other file. */
   async function open(scenario: string, ...flags: string[]): Promise<Page> {
     if (!urls.has(scenario)) {
-      const { out, err } = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', ...flags);
+      const args = scenario.endsWith('.test.js') ? [scenario] : [bin, 'run', scenario, '--seed', '1', ...flags];
+      const { stdout: out, stderr: err } = spawnSync(process.execPath, args, {
+        cwd: stage.files.folder,
+        env: { ...process.env, VITEST: undefined },
+        encoding: 'utf8',
+        timeout: runsMs,
+      });
       urls.set(scenario, /file:\S+report\.html/.exec(out)?.[0] ?? expect.unreachable(out + err));
     }
     const { page, errors, requests } = await stage.browser.open(urls.get(scenario) ?? '');
@@ -95,7 +103,7 @@ describePage('the report of a failing run', (stage) => {
   }
 
   it('shows the double charge on its first screen', { timeout: runsMs }, async () => {
-    const page = await open('./billing.ts');
+    const page = await open('billing.test.js');
     expect(await text(page, '.report-top')).toMatch(/an invoice is charged once seed 1/);
     expect(await text(page, '.report-headline')).toMatch(/occurred twice scenario\/check/);
     expect(await text(page, '.step.failing')).toMatch(

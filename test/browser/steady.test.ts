@@ -34,9 +34,9 @@ describePage('layout stability', (stage) => {
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
-    await causes.filter({ hasText: 'does not know it' }).click();
+    await causes.filter({ hasText: 'is elected leader of term 8' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
-      /The network is partitioned.*is leader in term 8, and n2 does not know it.*n2 responds, still as leader of term 7/s,
+      /partition n2 .*n3: is elected leader of term 8.*n2: still leads term 7/s,
     );
     expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
       /is leader in term 8/,
@@ -44,6 +44,8 @@ describePage('layout stability', (stage) => {
     expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);
+    await page.getByRole('link', { name: 'Report' }).click();
+    expect(await page.locator('.sequence').innerText()).toContain('still leads term 7');
     expect(errors).toEqual([]);
     await page.close();
   });
