@@ -316,7 +316,7 @@ class Selector {
   /** Whether a running program falls silent after this action, although it goes on in the passing run. */
   private isSilentSince(last: Action): boolean {
     const { lane, atNs } = last;
-    const sinceNs = atNs + (this.endNs - atNs) / 2;
+    const sinceNs = Math.max(atNs, this.input.passing?.episode.atNs ?? 0);
     const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
     const hasResponded = this.actions.some(
       (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
@@ -403,7 +403,8 @@ class Selector {
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
     // Without evidence, a property is likely to be about the state that the last events describe.
     if (this.evidence.size === 0)
-      for (const event of this.actions.filter(({ kind }) => kind === 'service').slice(-2)) this.nominate(event, Score.last);
+      for (const event of this.actions.filter(({ kind }) => kind === 'service').slice(-2))
+        this.nominate(event, Score.last);
     // The first changes after a fault are likely to be its doing.
     for (const event of events.slice(0, 2))
       this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));
