@@ -31,7 +31,8 @@ simTest('an invoice is charged once', {
     etcd: etcd({ members: 3 }),
     worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
   },
-  durationMs: 7000,
+  durationMs: 6000,
+  recoveryMs: 500,
   *nemesis(nemesis) {
     const charge = yield* nemesis.untilLog('invoice: 2');
     nemesis.isolate(charge.machine);
@@ -148,7 +149,7 @@ describePage('the report of a failing run', (stage) => {
   it('leads to a timeline that fits its steps and has nothing of Raft', { timeout: runsMs }, async () => {
     const page = await open('./lost-response.ts');
     await page.getByRole('link', { name: 'In the timeline' }).press('Enter');
-    await page.waitForSelector('rect.selection');
+    await page.waitForSelector('.overlay rect.selection');
     expect(await text(page, '.event-description')).toContain('item: 2');
     expect(await text(page, '.legend, .gutter, .below, .inspector')).not.toMatch(
       /follower|term|vote|snapshot|fsync|commit|by key/,
@@ -158,14 +159,14 @@ describePage('the report of a failing run', (stage) => {
     expect(call).toMatch(/timeout.*request reached counter after.*buyer\.mjs:6.*REQUEST-BODY/);
     await drawn(page);
     const [frame, row] = [
-      await page.locator('rect.selection').boundingBox(),
+      await page.locator('.overlay rect.selection').boundingBox(),
       await page.locator('.lane-label', { hasText: 'calls' }).boundingBox(),
     ];
     expect(Math.abs((frame?.y ?? 0) - (row?.y ?? Infinity))).toBeLessThan(5);
 
     await page.getByRole('button', { name: 'Show it', exact: true }).click();
     await drawn(page);
-    expect(await page.locator('rect.selection').count()).toBe(1);
+    expect(await page.locator('.overlay rect.selection').count()).toBe(1);
     await page.getByRole('link', { name: 'Report' }).click();
     await page.waitForSelector('.report');
     await page.goBack();

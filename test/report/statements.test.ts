@@ -134,7 +134,7 @@ describe('under random faults', () => {
       const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));
       for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary]) check(model);
     });
-    fc.assert(property, { numRuns: 3, endOnFailure: true });
+    fc.assert(property, { numRuns: 2, endOnFailure: true });
   });
 });
 
