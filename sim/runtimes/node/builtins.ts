@@ -2,11 +2,12 @@
  * What `require` returns for Node's built-in modules. By default that is the worker thread's own instance,
  * which all processes share. `defineBuiltin` gives each process its own exports instead.
  */
+import type * as Crypto from 'node:crypto';
+import type * as Util from 'node:util';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
-import { inspect } from 'node:util';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { requireInternal } from './internals.ts';
 import { isolateSetting, reach } from './isolation.ts';
-import { type Callback, type NodeProcess, notSimulatedStub } from './process.ts';
+import type { Callback, NodeProcess } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
@@ -47,10 +48,22 @@ const companions: Readonly<Record<string, readonly string[]>> = {
   http2: ['tls'],
   tls: ['net'],
   net: ['stream'],
+  child_process: ['net'],
+  cluster: ['net'],
+  worker_threads: ['stream'],
   zlib: ['stream'],
   stream: ['events'],
   'dns/promises': ['dns'],
   'assert/strict': ['assert'],
+};
+
+/** The shared objects of a module that no data property of its exports leads to. */
+const hiddenRoots: Readonly<Record<string, (real: never) => unknown[]>> = {
+  util: ({ inspect }: typeof Util) => [inspect.defaultOptions],
+  crypto: ({ webcrypto, subtle }: typeof Crypto) => [webcrypto, subtle],
+  dns: ({ promises }: { readonly promises: object }) => [promises],
+  stream: ({ promises }: { readonly promises: object }) => [promises],
+  http2: () => [requireInternal('internal/http2/core')],
 };
 
 /** A getter and a setter for state that a module keeps in a variable. */
@@ -71,7 +84,6 @@ function methods(holder: object, name: string, ...args: unknown[]): Setting {
 const settings: Readonly<Record<string, (real: object) => Setting[]>> = {
   events: (real) => [accessor(real, 'defaultMaxListeners'), accessor(real, 'captureRejections')],
   stream: (real) => [true, false].map((isObjectMode) => methods(real, 'DefaultHighWaterMark', isObjectMode)),
-  buffer: (real) => [accessor(real, 'INSPECT_MAX_BYTES')],
   net: (real) => ['', 'AttemptTimeout'].map((suffix) => methods(real, `DefaultAutoSelectFamily${suffix}`)),
   dns: (real) => [methods(real, 'DefaultResultOrder')],
 };
@@ -83,7 +95,7 @@ export function reachBuiltin(process: NodeProcess, name: string): object {
   const load = (): object => requireReal(`node:${name}`);
   if (process.own(reachedOf).has(name)) return load();
   process.own(reachedOf).add(name);
-  reach(process, name, () => (name === 'util' ? [load(), inspect.defaultOptions] : [load()]));
+  reach(process, name, () => [load(), ...(hiddenRoots[name]?.(load() as never) ?? [])]);
   for (const [get, set] of settings[name]?.(load()) ?? []) isolateSetting(process, get, set);
   for (const each of companions[name] ?? []) reachBuiltin(process, each);
   return load();
@@ -91,7 +103,7 @@ export function reachBuiltin(process: NodeProcess, name: string): object {
 
 function sharedBuiltin(process: NodeProcess, name: string): object {
   const real = reachBuiltin(process, name);
-  const overrides = overridesFor(name, real);
+  const overrides = {};
   for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
   if (Object.keys(overrides).length === 0) return real;
   const members = {
@@ -99,28 +111,4 @@ function sharedBuiltin(process: NodeProcess, name: string): object {
     ...Object.getOwnPropertyDescriptors(overrides),
   };
   return Object.create(Object.getPrototypeOf(real), members);
-}
-
-const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
-
-/** Returns the exports that replace the real ones in a program's copy of a built-in module. */
-function overridesFor(name: string, real: object): object {
-  const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
-    Object.fromEntries(names.map((each) => [each, notSimulatedStub(`${name}.${each}`, instead)]));
-  switch (name) {
-    case 'child_process':
-      return refused(ownMachine);
-    case 'cluster':
-      return refused(ownMachine, ['fork']);
-    case 'worker_threads':
-      return {
-        ...refused(msg('node/advice-main-thread', 'do that work in the main thread'), ['Worker']),
-        isMainThread: true,
-        threadId: 0,
-        parentPort: null,
-        workerData: null,
-      };
-    default:
-      return {};
-  }
 }

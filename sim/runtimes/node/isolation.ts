@@ -15,14 +15,20 @@
  */
 import { types } from 'node:util';
 import { msg } from '../../base/message.ts';
+import { privateGlobals } from './globals.ts';
 import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProcess } from './process.ts';
 
 // Programs may replace these.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } =
   Reflect;
-const { is } = Object;
+const { getOwnPropertySymbols, is, keys: enumerableKeys } = Object;
 
 type Properties = Readonly<Record<PropertyKey, unknown>>;
+
+/** Counts the keys that an assignment usually adds. Libraries use symbols as keys of the global object. */
+function countKeys(object: object): number {
+  return enumerableKeys(object).length + (object === globalThis ? getOwnPropertySymbols(object).length : 0);
+}
 
 /** The state of one object. */
 class Snapshot {
@@ -30,9 +36,11 @@ class Snapshot {
   readonly prototype: object | null;
   private readonly writableKeys: PropertyKey[] = [];
   private readonly values: unknown[] = [];
+  private readonly keyCount: number;
 
   constructor(object: object) {
     this.prototype = getPrototypeOf(object);
+    this.keyCount = countKeys(object);
     for (const key of ownKeys(object)) {
       const descriptor = getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
       // A program may add `get` or `value` to `Object.prototype`.
@@ -44,12 +52,18 @@ class Snapshot {
     }
   }
 
-  /** Whether no assignment or deletion has changed the object since. */
-  matches(object: object): boolean {
+  /**
+   * Whether no assignment or deletion has changed the object since. Listing all keys doubles the cost, so
+   * without `isThorough` this misses a new symbol key and a deleted accessor that is not enumerable.
+   */
+  matches(object: object, isThorough = true): boolean {
     const { writableKeys, values } = this;
     for (let at = 0; at < values.length; at++)
       if (!is((object as Properties)[writableKeys[at] as PropertyKey], values[at])) return false;
-    return ownKeys(object).length === this.descriptors.size && getPrototypeOf(object) === this.prototype;
+    const hasSameKeys = isThorough
+      ? ownKeys(object).length === this.descriptors.size
+      : countKeys(object) === this.keyCount;
+    return hasSameKeys && getPrototypeOf(object) === this.prototype;
   }
 
   keysThatDiffer(other: Snapshot): PropertyKey[] {
@@ -91,6 +105,8 @@ export interface Toggle {
 class Overlay {
   readonly reached = new Set<Watched>();
   readonly roots = new Set<unknown>();
+  /** Whether a module has run since the last comparison. That is when nearly all patches are made. */
+  hasLoadedCode = false;
   readonly toggles = new Set<Toggle>();
   private readonly patches = new Map<Watched, { readonly state: Snapshot; readonly keys: PropertyKey[] }>();
 
@@ -102,8 +118,9 @@ class Overlay {
   leave(): void {
     for (const each of this.reached) {
       const expected = this.patches.get(each)?.state ?? each.original;
-      if (each.isRedefined || !expected.matches(each.object)) this.record(each);
+      if (each.isRedefined || !expected.matches(each.object, this.hasLoadedCode)) this.record(each);
     }
+    this.hasLoadedCode = false;
     for (const [{ object, original }, { keys }] of this.patches) original.restore(object, keys);
     for (const toggle of this.toggles) toggle.leave();
   }
@@ -151,6 +168,7 @@ export function restoreSharedObjects(): void {
  */
 export function outsideProcesses<Result>(work: () => Result): Result {
   const overlay = active;
+  const hasLoadedCode = overlay?.hasLoadedCode ?? false;
   switchTo(null);
   try {
     return withoutProcess(work);
@@ -159,6 +177,7 @@ export function outsideProcesses<Result>(work: () => Result): Result {
       if (each.isRedefined || !each.original.matches(each.object))
         Object.assign(each, { original: new Snapshot(each.object), isRedefined: false });
     withoutProcess(() => overlay?.enter());
+    if (overlay !== null) overlay.hasLoadedCode = hasLoadedCode;
     active = overlay;
   }
 }
@@ -200,10 +219,53 @@ function isWorthWatching(value: unknown): value is object {
   );
 }
 
+/**
+ * Watches an object's own setters, whose effect no comparison of values would find. Node has two kinds. A lazy
+ * one, such as that of `TextEncoder`, replaces itself on first use. Others keep their value in a variable.
+ */
+function watchAccessors(object: object): void {
+  // A prototype's setters are for its instances.
+  if (Object.hasOwn(object, 'constructor') || object === RegExp) return;
+  for (const key of ownKeys(object)) {
+    const { get, set, configurable } = getOwnPropertyDescriptor(object, key) as {
+      get?: Callback;
+      set?: Callback;
+      configurable: boolean;
+    };
+    if (get === undefined || set === undefined || !configurable) continue;
+    if (object === globalThis && privateGlobals.has(String(key))) continue;
+    const isolated = new WeakSet<NodeProcess>();
+    let isLazy: boolean | undefined;
+    const read = (): unknown => {
+      const value = get.call(object);
+      isLazy ??= getOwnPropertyDescriptor(object, key)?.get !== read;
+      if (isLazy) markRedefined(object);
+      return value;
+    };
+    const write = function (this: unknown, value: unknown): void {
+      const process = currentOrNone();
+      read();
+      if (process !== null && isLazy === false && !isolated.has(process))
+        isolateSetting(process, read, set.bind(object));
+      if (process !== null) isolated.add(process);
+      set.call(this, value);
+    };
+    defineProperty(object, key, { get: read, set: write });
+  }
+}
+
+function markRedefined(object: unknown): void {
+  const each = watched.get(object);
+  if (each === undefined) return;
+  each.isRedefined = true;
+  active?.reached.add(each);
+}
+
 /** Watches the objects that data properties and prototypes lead to from `roots`. */
 function watchFrom(roots: readonly unknown[]): Watched[] {
   const objects = new Set(roots.filter((root) => Object(root) === root) as object[]);
   return Array.from(objects.values(), (object) => {
+    if (!watched.has(object)) watchAccessors(object);
     const each = watched.get(object) ?? { object, original: new Snapshot(object), isRedefined: false };
     watched.set(object, each);
     if (object === globalThis) return each;
@@ -238,9 +300,13 @@ export function globalsMentionedIn(text: string): string[] {
   return [...new Set(text.match(globalNames))];
 }
 
-/** Calls `reach` for global variables. */
+/** Calls `reach` for the global variables of a module that is about to run. */
 export function reachGlobals(process: NodeProcess, names: readonly string[]): void {
-  for (const name of names) reach(process, `global ${name}`, () => [Reflect.get(globalThis, name)]);
+  process.own(overlayOf).hasLoadedCode = true;
+  for (const name of names)
+    reach(process, `global ${name}`, () =>
+      name === 'crypto' ? [crypto, crypto.subtle] : [Reflect.get(globalThis, name)],
+    );
 }
 
 /** Calls `reach` for what a program can get hold of without naming it. */
@@ -256,11 +322,9 @@ export function reachLanguageCore(process: NodeProcess): void {
 
 /** Returns the descriptor to use instead of the one that a program gave. */
 function reversible(target: unknown, key: PropertyKey, descriptor: unknown): unknown {
-  const each = watched.get(target);
-  if (each === undefined || Object(descriptor) !== descriptor) return descriptor;
-  each.isRedefined = true;
-  active?.reached.add(each);
-  const existing = getOwnPropertyDescriptor(each.object, key);
+  if (!watched.has(target) || Object(descriptor) !== descriptor) return descriptor;
+  markRedefined(target);
+  const existing = getOwnPropertyDescriptor(target as object, key);
   if (existing?.configurable !== false)
     return Object.create(descriptor as object, { configurable: { value: true } });
   return existing.writable === true
@@ -279,11 +343,8 @@ function intercept(
   defineProperty(holder, name, { value: Object.defineProperties(make(original), identity) });
 }
 
-/**
- * Starts the isolation. Call it after the runtime has made its own changes to shared objects. `privateGlobals`
- * are the global variables that already have a value for each process.
- */
-export function installIsolation(privateGlobals: ReadonlySet<string>): void {
+/** Starts the isolation. Call it after the runtime has made its own changes to shared objects. */
+export function installIsolation(): void {
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => !privateGlobals.has(name));
   globalNames = new RegExp(`\\b(?:${names.filter((name) => /^\w+$/.test(name)).join('|')})\\b`, 'g');
   for (const holder of [Object, Reflect])
@@ -304,7 +365,7 @@ export function installIsolation(privateGlobals: ReadonlySet<string>): void {
       name,
       (define) =>
         function (this: unknown, key: PropertyKey, accessor: unknown) {
-          reversible(this, key, {});
+          markRedefined(this);
           return define.call(this, key, accessor);
         },
     );
