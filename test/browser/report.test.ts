@@ -82,7 +82,9 @@ describePage('the report of a failing run', (stage) => {
   /** Runs a failing scenario or test file, once, and opens its report. The page must log no error and load no other file. */
   async function open(scenario: string, ...flags: string[]): Promise<Page> {
     if (!urls.has(scenario)) {
-      const args = scenario.endsWith('.test.js') ? [scenario] : [bin, 'run', scenario, '--seed', '1', ...flags];
+      const args = scenario.endsWith('.test.js')
+        ? [scenario]
+        : [bin, 'run', scenario, '--seed', '1', ...flags];
       const { stdout: out, stderr: err } = spawnSync(process.execPath, args, {
         cwd: stage.files.folder,
         env: { ...process.env, VITEST: undefined },

@@ -88,7 +88,9 @@ function statesAtViolation(model: RunModel, { columns, violation }: Explanation)
   return columns.map(({ lanes: [lane = -1, ...others] }) => {
     const span = spanAt(model.lives.get(lane)?.roles ?? [], Math.min(violation.atNs, model.durationNs - 1));
     if (others.length > 0 || span === undefined || span.role === Role.none) return '';
-    return [describeRole(span), describeTerm(model, lane, span.term)].filter((part) => part !== '').join(', ');
+    return [describeRole(span), describeTerm(model, lane, span.term)]
+      .filter((part) => part !== '')
+      .join(', ');
   });
 }
 
@@ -100,7 +102,10 @@ function headline({ info }: RunModel, { violation, guarantee }: Explanation): HT
   const notes = [
     location === undefined ? '' : `${location.file}:${location.line}`,
     translatedGuarantee({ id, guarantee }),
-    others.size === 0 ? '' : t`also failed: ${[...others].slice(0, 2).join(', ')}` + (others.size > 2 ? ` + ${others.size - 2}` : ''),
+    others.size === 0
+      ? ''
+      : t`also failed: ${[...others].slice(0, 2).join(', ')}` +
+        (others.size > 2 ? ` + ${others.size - 2}` : ''),
     info.input === undefined ? '' : t`input: ${info.input}`,
   ];
   return h(

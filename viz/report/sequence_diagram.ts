@@ -47,7 +47,11 @@ export class SequenceDiagram {
    * `states` describes each column's machine at the time of the violation, or is empty. `onSelect` is called
    * when the user selects a step, with the row that holds it.
    */
-  constructor(explanation: Explanation, states: readonly string[], onSelect: (step: Step, row: HTMLElement) => void) {
+  constructor(
+    explanation: Explanation,
+    states: readonly string[],
+    onSelect: (step: Step, row: HTMLElement) => void,
+  ) {
     this.explanation = explanation;
     this.onSelect = onSelect;
     this.rows = reportRows(explanation);
@@ -67,7 +71,10 @@ export class SequenceDiagram {
     const list = h(
       'ol',
       { style: `--rows: ${this.rows.length}`, onkeydown: (event) => this.onKey(event as KeyboardEvent) },
-      ...this.rows.flatMap((row) => [row.failing?.kind === 'violation' ? this.stateRow(states) : null, this.row(row)]),
+      ...this.rows.flatMap((row) => [
+        row.failing?.kind === 'violation' ? this.stateRow(states) : null,
+        this.row(row),
+      ]),
     );
     this.body = h('div', { class: 'sequence-body' }, layer, list);
     const isCompared = explanation.passing !== undefined;
@@ -158,7 +165,11 @@ export class SequenceDiagram {
   private stateRow(states: readonly string[]): HTMLElement | null {
     if (states.every((state) => state === '')) return null;
     const cells = this.explanation.columns.map(({ name }, at) =>
-      h('span', {}, states[at] === '' ? null : h('span', {}, h('span', { class: 'unseen' }, `${name}: `), states[at])),
+      h(
+        'span',
+        {},
+        states[at] === '' ? null : h('span', {}, h('span', { class: 'unseen' }, `${name}: `), states[at]),
+      ),
     );
     return h('li', { class: 'states' }, h('p', { class: 'sequence-states' }, ...cells));
   }
@@ -235,7 +246,8 @@ export class SequenceDiagram {
 function placeLabel(step: Step, label: HTMLElement, lifelines: readonly number[], width: number): void {
   const xs = columnsOf(step).map((column) => lifelines[column] ?? 0);
   const middle = xs.length === 0 ? width / 2 : (Math.min(...xs) + Math.max(...xs)) / 2;
-  const leftOf = (): number => Math.max(0, Math.min(middle - label.offsetWidth / 2, width - label.offsetWidth - 1));
+  const leftOf = (): number =>
+    Math.max(0, Math.min(middle - label.offsetWidth / 2, width - label.offsetWidth - 1));
   if (step.kind !== 'message' && step.kind !== 'fault' && step.kind !== 'violation') {
     const place = label.querySelector('.step-place');
     place?.classList.add('unseen');
@@ -271,7 +283,12 @@ const slowNs = 100_000_000;
 /** Points out a long transit time, which a horizontal arrow would hide. */
 function slowNote({ atNs, fate: { arrivedNs = atNs } }: MessageStep): Child {
   if (arrivedNs - atNs < slowNs) return null;
-  return h('span', { class: 'step-fate delayed' }, ' \u2014 ', t`arrived after ${formatShortDuration(arrivedNs - atNs)}`);
+  return h(
+    'span',
+    { class: 'step-fate delayed' },
+    ' \u2014 ',
+    t`arrived after ${formatShortDuration(arrivedNs - atNs)}`,
+  );
 }
 
 const bandWidth = 18;
