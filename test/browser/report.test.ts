@@ -110,7 +110,7 @@ describePage('the report of a failing run', (stage) => {
     expect(await text(page, '.report-top')).toMatch(/an invoice is charged once seed 1/);
     expect(await text(page, '.report-headline')).toMatch(/occurred twice scenario\/check/);
     expect(await text(page, '.step.failing')).toMatch(
-      /(worker-\d) → etcd [^\n]*lock[^]*FAULT[^]*\1 → etcd put charged[^]*expired[^]*(?!\1)(worker-\d) → etcd [^\n]*lock[^]*\2 LOG charged/,
+      /(worker-\d) → etcd [^\n]*lock[^]*FAULT[^]*\1 → etcd put charged[^]*expires[^]*(?!\1)(worker-\d) → etcd [^\n]*lock[^]*\2 LOG charged/,
     );
     const last = await page.locator('.step.failing').last().boundingBox();
     expect((last?.y ?? Infinity) + (last?.height ?? 0)).toBeLessThanOrEqual(laptop.height + 1);
@@ -124,7 +124,7 @@ describePage('the report of a failing run', (stage) => {
 
     await page.getByRole('link', { name: 'Full timeline' }).click();
     expect(await find(page, 'lock')).toContain('lock');
-    expect(await find(page, 'expire')).toContain('expired');
+    expect(await find(page, 'expire')).toContain('expires');
     expect(await find(page, 'worker.ts')).toMatch(/worker\.ts:\d+/);
   });
 
@@ -195,7 +195,7 @@ describePage('the report of a failing run', (stage) => {
   it("explains etcd's own failures", { timeout: runsMs }, async () => {
     const page = await open('bug-local-reads', '--bug', 'local-reads');
     expect(await text(page, '.sequence-columns')).toMatch(/n\d/);
-    expect(await page.locator('.step.failing.is-fault').count()).toBeGreaterThan(0);
+    expect(await text(page, '.step.failing.is-service')).toMatch(/responds from entry \d+ while/);
   });
 
   it('keeps hostile bodies, headers and logs as text', { timeout: runsMs }, async () => {
