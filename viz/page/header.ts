@@ -27,7 +27,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
     h(
       'div',
       { class: 'run-name' },
-      h('h1', {}, info.scenario),
+      h('h1', {}, info.explanation?.test ?? info.scenario),
       h('p', { title: translated(info.description) }, translated(info.description)),
     ),
     counts(session),

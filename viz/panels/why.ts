@@ -47,6 +47,7 @@ export function whyPanel(session: Session): HTMLElement {
     const at = causes.findIndex(({ event }) => event === session.selected);
     place.hidden = causes.length < 2 || (session.selected >= 0 && at < 0);
     place.querySelectorAll('button').forEach((each, number) => (each.ariaCurrent = String(number === at)));
+    place.querySelector('[aria-current=true]')?.scrollIntoView({ block: 'nearest' });
   };
   session.onChange(follow);
   follow('violation');
