@@ -217,7 +217,7 @@ export class SequenceDiagram {
     const xOf = (column: number): number => Math.round(scale(column) ?? left) + 0.5;
     const labels = steps.flatMap((step) => {
       const label = this.buttons.get(step)?.querySelector<HTMLElement>('.step-label');
-      return label == null ? [] : [{ step, label }];
+      return label ? [{ step, label }] : [];
     });
     const lifelines = columns.map((_, column) => xOf(column) - left);
     for (const { step, label } of labels) placeLabel(step, label, lifelines, area.width);
