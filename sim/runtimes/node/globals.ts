@@ -22,6 +22,8 @@ export function defineGlobal(name: string, make: (process: NodeProcess) => unkno
       if (!values.has(name)) values.set(name, make(process));
       return values.get(name);
     },
-    set: (value) => currentOrNone()?.own(valuesOf).set(name, value),
+    set(value) {
+      currentOrNone()?.own(valuesOf).set(name, value);
+    },
   });
 }
