@@ -8,7 +8,14 @@ import { formatHello, type Hello, parseHello } from '../../../world/tls.ts';
 import { internalBinding } from '../internals.ts';
 import { type Callback, notSimulatedStub, soon } from '../process.ts';
 import { errno } from './addresses.ts';
-import { type Completion, type NativeStream, ownerOf, StreamHandle, streamBinding } from './stream_handle.ts';
+import {
+  type Completion,
+  type NativeStream,
+  ownerOf,
+  StreamHandle,
+  streamBinding,
+  writeTo,
+} from './stream_handle.ts';
 
 const { parseX509 } = internalBinding('crypto') as { parseX509: (bytes: Buffer) => { toLegacy(): object } };
 const noEncryption = msg('node/advice-no-encryption', 'TLS connections have no keys');
@@ -85,7 +92,7 @@ export class TlsHandle extends StreamHandle {
   declare onerror: (error: Error) => void;
   declare oncertcb: (hello: { servername: string }) => void;
   declare ALPNCallback?: (offered: Buffer) => number | undefined;
-  declare sni_context?: SecureContext;
+  declare sni_context?: unknown;
 
   private readonly transport: NativeStream & { readonly writeQueueSize?: number };
   private context: SecureContext;
@@ -160,6 +167,7 @@ export class TlsHandle extends StreamHandle {
     this.received = this.received.slice(length);
     if (!this.isServer) return this.establish(hello.protocols?.[0]);
     this.servername = hello.servername;
+    Object.assign(ownerOf(this) as object, { servername: this.getServername() });
     if (this.hasCertCallback) this.oncertcb({ servername: hello.servername ?? '' });
     else this.certCbDone();
   }
@@ -173,6 +181,8 @@ export class TlsHandle extends StreamHandle {
 
   /** Continues a server's handshake, after its SNICallback if it has one. */
   certCbDone(): void {
+    if (this.sni_context !== undefined && !(this.sni_context instanceof SecureContext))
+      return this.onerror(new TypeError('Invalid SNI context'));
     const { protocols: offered = [], certificate } = this.peer as Hello;
     const negotiates = offered.length > 0 && (this.ALPNCallback !== undefined || this.protocols.length > 0);
     const protocol = negotiates ? this.selectProtocol(offered) : undefined;
@@ -246,12 +256,13 @@ export class TlsHandle extends StreamHandle {
   }
 
   private transmit(bytes: Uint8Array | null, onComplete: Completion): number | null {
-    const { WriteWrap, ShutdownWrap, streamBaseState, kLastWriteWasAsync } = streamBinding;
-    const request = bytes === null ? new ShutdownWrap() : new WriteWrap();
-    request.oncomplete = (status) => this.onTransmitted(status);
+    const { transport } = this;
+    const oncomplete: Completion = (result) => this.onTransmitted(result);
     const status =
-      bytes === null ? this.transport.shutdown(request) : this.transport.writeBuffer(request, bytes);
-    if (status !== 0 || (bytes !== null && streamBaseState[kLastWriteWasAsync] === 0)) return status;
+      bytes === null
+        ? transport.shutdown(Object.assign(new streamBinding.ShutdownWrap(), { oncomplete }))
+        : writeTo(transport, bytes, oncomplete);
+    if (status !== null && (bytes !== null || status !== 0)) return status;
     this.inProgress = onComplete;
     return null;
   }
