@@ -68,7 +68,9 @@ function parseCommandLine(words: readonly string[]): {
   const execArgv = words.slice(0, at);
   const flag = execArgv.findIndex((word) => /^(?:-e|-p|-pe|--eval|--print)$/.test(word));
   const text = flag < 0 ? undefined : execArgv[flag + 1];
-  const source = /^--?p/.test(execArgv[flag] ?? '') ? `require('node:console').log(eval(${JSON.stringify(text)}))` : text;
+  const source = /^--?p/.test(execArgv[flag] ?? '')
+    ? `require('node:console').log(eval(${JSON.stringify(text)}))`
+    : text;
   return { execArgv, source, rest: words.slice(words[at] === '--' ? at + 1 : at) };
 }
 
