@@ -15,8 +15,8 @@ export function verdictOfSearch({ failures, inconclusive, points }: CrashPointSe
 }
 
 /**
- * Sums up the finished searches of one scenario in a line such as `all 42 crash points of app tried with kill,
- * crash, tear: 103 runs, 7 did not pass`.
+ * Sums up the finished searches of one scenario in a line such as `all 42 crash points of app tried with
+ * kill, crash, tear: 103 runs, 7 did not pass`.
  */
 export function summarizeSearch(...searches: readonly CrashPointSearch[]): string {
   const sum = (of: (search: CrashPointSearch) => number): number =>
@@ -59,8 +59,8 @@ export const linesShownMax = 10;
 /** Describes a group's faults. Those of one kind at one site of the program share a line. */
 export function describeFailingPoints({ faults, file }: FailureGroup, linesMax = Infinity): string[] {
   const registry = new FaultRegistry();
-  const keyOf = ({ trigger, atNs: _, ...action }: ScheduledFault): string =>
-    JSON.stringify([action, trigger && siteOf(boundaryOf(trigger))]);
+  const keyOf = ({ trigger, ...fault }: ScheduledFault): string =>
+    JSON.stringify([{ ...fault, atNs: 0 }, trigger && siteOf(boundaryOf(trigger))]);
   const lines = [...groupBy(faults, keyOf).values()].map(([first, ...others]) => {
     const { message } = registry.describeTimed(first, file.info);
     return others.length === 0 ? message : `${message} (and ${grouped(others.length)} more like it)`;

@@ -1,6 +1,7 @@
 /**
- * How the default nemesis picks the I/O boundary at which a fault lands. A fault at a random time almost never
- * hits the microseconds between a write and its sync, and one at a random boundary mostly hits heartbeats.
+ * How the default nemesis picks the I/O boundary at which a fault lands. A fault at a random time almost
+ * never hits the microseconds between a write and its sync, and one at a random boundary mostly hits
+ * heartbeats.
  *
  * So the nemesis counts boundaries by site (see `siteOf`) while it waits, and then picks a site instead of an
  * occurrence. A snapshot that is written once a second is then as likely as 100 heartbeats together:
@@ -96,8 +97,8 @@ export class Aim {
   }
 
   /**
-   * Waits for a site of `machine`, or for a rare one of any of the `machines`. Returns null if the machine has
-   * no suitable site, or does not pass it again soon.
+   * Waits for a site of `machine`, or for a rare one of any of the `machines`. Returns null if the machine
+   * has no suitable site, or does not pass it again soon.
    */
   *untilSite(
     machine: number,
@@ -108,7 +109,7 @@ export class Aim {
     const recent = this.recentSites([machine]);
     // Spread the faults over the sites.
     const chosen = pickWeighted(random, recent, (site) =>
-      Math.ceil((12 * weightOf(site, affinity)) / (1 + site.hits)),
+      Math.ceil((12 * attractionOf(site, affinity)) / (1 + site.hits)),
     );
     if (chosen === undefined) return null;
     let skip = random.below(chosen.burst);
@@ -118,13 +119,15 @@ export class Aim {
           ? skip-- === 0
           : site.count <= rareCountMax &&
             machines.includes(site.machine) &&
-            weightOf(site, affinity) > 0 &&
+            attractionOf(site, affinity) > 0 &&
             random.chance(1, 8),
       staleMs,
     );
   }
 
-  /** Waits until one of the machines sends or logs after an unsynced write. Returns null at once if none does. */
+  /**
+   * Waits until one of the machines sends or logs after an unsynced write. Returns null at once if none does.
+   */
   *untilPrematureOutput(machines: readonly number[]): Script<PassedBoundary | null> {
     const sites = this.recentSites(machines).filter(({ isPremature }) => isPremature);
     if (sites.length === 0) return null;
@@ -133,8 +136,8 @@ export class Aim {
   }
 
   /**
-   * Waits until one of the machines starts or gets a connection, and then for one of its next boundaries, while
-   * it probably recovers its state. Returns null on timeout.
+   * Waits until one of the machines starts or gets a connection, and then for one of its next boundaries,
+   * while it probably recovers its state. Returns null on timeout.
    */
   *untilRecovery(machines: readonly number[], timeoutMs: number): Script<PassedBoundary | null> {
     const { random } = this.nemesis;
@@ -191,7 +194,7 @@ export class Aim {
   }
 }
 
-function weightOf({ kind }: Site, affinity: Affinity): number {
+function attractionOf({ kind }: Site, affinity: Affinity): number {
   const weights: Readonly<Record<string, number | undefined>> = affinity;
   return weights[kind] ?? affinity.other;
 }

@@ -174,8 +174,8 @@ function resolveNames(
 }
 
 /**
- * Crashes, kills or stops those of `machines` that are running, and returns a function that restarts them. Machines
- * that were already down stay down, so that a program that had finished does not run again.
+ * Crashes, kills or stops those of `machines` that are running, and returns a function that restarts them.
+ * Machines that were already down stay down, so that a program that had finished does not run again.
  */
 function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
   const running = machines

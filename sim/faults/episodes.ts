@@ -1,6 +1,6 @@
 /**
- * The timing of the default nemesis. Each seed enables a random subset of the faults (swarm testing) and draws
- * a style. It then repeats one episode:
+ * The timing of the default nemesis. Each seed enables a random subset of the faults (swarm testing) and
+ * draws a style. It then repeats one episode:
  *
  *     conditions      |---------- slow disk, lossy links, ... ----------|
  *     interruptions      kill --- restart   reset   crash --- restart
@@ -207,7 +207,9 @@ export class Episodes<Rules extends DisruptionRules> {
     return downMs;
   }
 
-  /** Hits one machine again and again, each time at another step of its recovery, so that its backlog grows. */
+  /**
+   * Hits one machine again and again, each time at another step of its recovery, so that its backlog grows.
+   */
   private *flap(rules: Rules, first: Target): Script {
     const { aim, random } = this;
     let target = first;
@@ -251,8 +253,8 @@ export class Episodes<Rules extends DisruptionRules> {
   }
 
   /**
-   * Picks a fault's victim, or returns null if it has no target now. At a boundary, that is usually the machine
-   * that passes it, and otherwise the peer or any target.
+   * Picks a fault's victim, or returns null if it has no target now. At a boundary, that is usually the
+   * machine that passes it, and otherwise the peer or any target.
    */
   private targetAt(rules: Rules, boundary: Boundary | null): Target | null {
     const { nemesis, random } = this;

@@ -292,8 +292,8 @@ export class Nemesis implements VerbHost {
   }
 
   /**
-   * Returns the names of the child processes that are running, such as a cluster's workers: `main#1`, `main#2`,
-   * ... Only its parent can restart a child, so the default nemesis targets none.
+   * Returns the names of the child processes that are running, such as a cluster's workers: `main#1`,
+   * `main#2`, ... Only its parent can restart a child, so the default nemesis targets none.
    */
   childProcesses(member: MachineRef): readonly string[] {
     return [...this.host.machine(this.machine(member)).children.keys()];
@@ -326,8 +326,8 @@ export class Nemesis implements VerbHost {
   }
 
   /**
-   * Returns the machine or client at the other end of each open TCP connection of a machine, oldest first. Its
-   * connections to itself are left out.
+   * Returns the machine or client at the other end of each open TCP connection of a machine, oldest first.
+   * Its connections to itself are left out.
    */
   tcpPeers(machine: MachineRef): number[] {
     const own = this.machine(machine);
@@ -430,8 +430,8 @@ export class Nemesis implements VerbHost {
    * Waits until a process passes an I/O boundary that matches, and returns it. Returns null if `timeoutMs`
    * passes first (default: never). Throws UsageError for an unknown kind or machine.
    *
-   * The script resumes inside the process's turn, so a `kill` or `crash` before its next wait lands exactly at
-   * the boundary. A pause or a SIGTERM takes effect when that turn ends.
+   * The script resumes inside the process's turn, so a `kill` or `crash` before its next wait lands exactly
+   * at the boundary. A pause or a SIGTERM takes effect when that turn ends.
    *
    * @example
    * import type { Nemesis, Script } from 'detcd';

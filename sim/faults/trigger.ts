@@ -4,8 +4,8 @@
  *     { atNs: 2541000000, kind: 'kill', member: 2, trigger: { machine: 2, kind: 'write', target: 'log' } }
  *
  * The fault waits from `atNs` on for a boundary of the same site (see `siteOf`). A run records the time at
- * which the fault landed, so in a replay it lands at the same boundary. If an edit of the schedule has shifted
- * the run, it lands at the next boundary of that site, where it probably does the same harm.
+ * which the fault landed, so in a replay it lands at the same boundary. If an edit of the schedule has
+ * shifted the run, it lands at the next boundary of that site, where it probably does the same harm.
  */
 import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';

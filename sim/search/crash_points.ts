@@ -41,7 +41,9 @@ export type CrashPointFault = (typeof crashPointFaults)[number];
 export interface CrashPointOptions {
   /** The faults to try at each point (default: `kill`, `crash` and `tear`). */
   readonly faults?: readonly CrashPointFault[];
-  /** The machines and groups whose boundaries count (default: the programs that the default nemesis targets). */
+  /**
+   * The machines and groups whose boundaries count (default: the programs that the default nemesis targets).
+   */
   readonly machines?: readonly string[];
   /** The virtual time from a fault to the restart, resumption or healing (default 100). */
   readonly downMs?: number;
@@ -118,7 +120,9 @@ export class CrashPointSearch {
     return this.failures.length > 0 ? [] : inconclusiveReasons(this.activities, 'test');
   }
 
-  /** Tries the next point. Returns false if none is left. Throws UsageError if the run is not deterministic. */
+  /**
+   * Tries the next point. Returns false if none is left. Throws UsageError if the run is not deterministic.
+   */
   advance(): boolean {
     const { request, faults, baseline } = this;
     const point = this.list[this.pointsTried];
