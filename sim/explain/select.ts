@@ -276,9 +276,9 @@ class Selector {
   }
 
   private addValues(): void {
-    // Small numbers turn up everywhere, with different meanings.
+    // Single digits and times turn up everywhere, with different meanings.
     const values = wordsOf(this.input.violation.message).filter(
-      (word) => word.length > 3 && !/^[\d.]+$/.test(word),
+      (word) => word.length > 1 && !word.includes('.'),
     );
     const names = this.run.capture.info.lanes.map(({ name }) => name);
     for (const action of this.mentions(
@@ -316,7 +316,7 @@ class Selector {
   /** Whether a running program falls silent after this action, although it goes on in the passing run. */
   private isSilentSince(last: Action): boolean {
     const { lane, atNs } = last;
-    const sinceNs = atNs + (this.endNs - atNs) / 2;
+    const sinceNs = Math.max(atNs, this.input.passing?.episode.atNs ?? 0);
     const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
     const hasResponded = this.actions.some(
       (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
@@ -381,6 +381,17 @@ class Selector {
       (loss, at) => losses.findIndex((each) => shapeOf(each) === shapeOf(loss)) === at,
     );
     for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
+    // What a server confirmed last before it was replaced is what a failover may lose.
+    const takeover = this.actions.find(({ kind, order }) => kind === 'service' && order > episode.event);
+    const confirmed = this.actions.filter(
+      (action) =>
+        action.kind === 'message' &&
+        episode.targets.includes(action.to) &&
+        this.run.internalLanes.has(action.to) &&
+        !isHit(action) &&
+        action.order < (takeover?.order ?? 0),
+    );
+    for (const call of confirmed.slice(-2)) this.nominate(call, Score.interrupted - penalty);
     if (!interruptions.has(episode.kind)) return;
     for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
       const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));
@@ -401,6 +412,10 @@ class Selector {
     const events = this.actions.filter(({ kind, atNs }) => kind === 'service' && atNs >= startNs);
     const isRelated = (event: Action): boolean => wordsIn(event).some((word) => ids.has(word));
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
+    // Without evidence, a property is likely to be about the state that the last events describe.
+    if (this.evidence.size === 0)
+      for (const event of this.actions.filter(({ kind }) => kind === 'service').slice(-2))
+        this.nominate(event, Score.last);
     // The first changes after a fault are likely to be its doing.
     for (const event of events.slice(0, 2))
       this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));

@@ -26,9 +26,9 @@ export interface Located {
 export interface Supervisor {
   /**
    * Called when the process has exited, by itself or because of a signal. `thrown` is the uncaught error that
-   * ended it, if any.
+   * ended it, if any. If `bySignal`, the code is 128 plus the signal's number.
    */
-  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>): void;
+  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>, bySignal?: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.
@@ -110,7 +110,23 @@ export function startBuiltIn(
 function timerCalls(process: RemoteProcess) {
   const { host } = process;
   const armed = new Set<CallbackId>();
+  const causes: { readonly firstTimer: number; readonly cause: number }[] = [];
   return {
+    /** Remembers the current cause for the timers with this id and the following ones. */
+    keepCause(firstTimer: number): void {
+      const { cause } = host.machine;
+      if (cause !== causes.at(-1)?.cause) causes.push({ firstTimer, cause });
+    },
+    /** Gives what the process does next the cause that was kept for this timer. */
+    restoreCause(timer: number): void {
+      let [low, high] = [0, causes.length];
+      while (high - low > 1) {
+        const middle = (low + high) >> 1;
+        if ((causes[middle]?.firstTimer ?? 0) <= timer) low = middle;
+        else high = middle;
+      }
+      host.machine.cause = causes[low]?.cause ?? -1;
+    },
     post: (callback: CallbackId, delayNs: number): void => host.post(() => process.invoke(callback), delayNs),
     setTimer(callback: CallbackId, delayNs: number): void {
       armed.add(callback);

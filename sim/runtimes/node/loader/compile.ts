@@ -28,7 +28,7 @@ export interface Source {
 
 /** A module that is ready to run. */
 export interface CompiledModule {
-  /** Takes `commonJsParameters`. An ES module takes `$detcd` before them, and ignores them unless `isTypeScript`. */
+  /** Takes `commonJsParameters`. An ES module takes `$detcd`, and then those only if `isTypeScript`. */
   readonly run: Callback;
   /** Present for an ES module. */
   readonly record?: ModuleRecord;
