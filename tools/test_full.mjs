@@ -30,7 +30,7 @@ const usage = `usage: npm run test:full [PART...]
 Runs all parts, or the given ones, on a fresh seed. DETCD_TEST_SEED=N repeats an earlier run.
 
 ${Object.entries(parts)
-  .map(([name, command]) => `  ${name.padEnd(12)}${command.replace(`--seed ${seed}`, '--seed N')}`)
+  .map(([name, command]) => `  ${name.padEnd(15)}${command.replace(`--seed ${seed}`, '--seed N')}`)
   .join('\n')}`;
 
 const print = (line) => process.stdout.write(`${line}\n`);
