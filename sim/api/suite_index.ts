@@ -9,10 +9,11 @@
  * An outcome is deleted once its test file has changed or is gone, which covers renamed and removed tests.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import * as z from 'zod';
 import { escapeHtml, plural } from './format.ts';
+import { readOpened } from './opened_file.ts';
 
 /** In the order in which the page lists them. */
 const statuses = ['failed', 'inconclusive', 'unfinished', 'passed'] as const;
@@ -86,7 +87,7 @@ const hashOf = (content: string): string => createHash('sha256').update(content)
 /** Returns '' for a file that does not exist, which another process may just have deleted. */
 function contentOf(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readOpened(path, (bytes) => bytes.toString());
   } catch {
     return '';
   }

@@ -19,7 +19,7 @@ import {
   workerClass,
 } from '../model/run_source.ts';
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
-import { reportPage } from '../report/report_page.ts';
+import { reportPage } from './report_page.ts';
 import { isReportLink, runOfLink } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';

@@ -28,7 +28,7 @@ import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, adjacentEvent } from './commands.ts';
 import { header } from './header.ts';
 import { legend } from './legend.ts';
-import { applyLink, linkTo } from './link.ts';
+import { applyLink, linkTo, reportLink } from './link.ts';
 
 /** A handle to the displayed run. */
 export interface OpenRun {
@@ -91,7 +91,8 @@ export function openRun(
   const detach = attachKeys({ session, go, ...actions });
   const below = belowLanes(session, transport, actions.stage);
   const lanes = [legend(model, 'common'), pair, lazyTable(session, go, announce), below, overview.element];
-  const above = [header(session, actions, search.element), violationPanel(session), ...controls.top, top];
+  const violations = violationPanel(session, reportLink(new URL(location.href)));
+  const above = [header(session, actions, search.element), violations, ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
   replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers]), ...layers);
   timeline.request();

@@ -28,7 +28,7 @@ import { formatCount, translatable, plainName, t, translated, translatedMessage 
 import { detailOf, serviceEventsAt, sourceOfEvent } from '../model/detail.ts';
 import { describeFate } from '../report/describe_step.ts';
 import { payloadSections, sourceSection } from '../report/step_details.ts';
-import { facts, jump, section } from './parts.ts';
+import { facts, jump, section } from '../drawing/parts.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 
 const effectsMax = 24;

@@ -21,7 +21,7 @@ import {
 import { hasElections } from '../model/run_model.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
-import { facts, jump, section } from './parts.ts';
+import { facts, jump, section } from '../drawing/parts.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
 
 const beginsAfterMs = 300;

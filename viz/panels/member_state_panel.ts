@@ -20,7 +20,7 @@ import type {
   WatchesInspection,
   WorkerMessage,
 } from '../model/worker_protocol.ts';
-import { facts } from './parts.ts';
+import { facts } from '../drawing/parts.ts';
 
 /**
  * Shows a member picker and the chosen member's internal state, which the worker obtains by replaying the

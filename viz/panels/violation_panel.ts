@@ -3,17 +3,16 @@ import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { reportLink } from '../page/link.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 /**
  * Shows one violation at a time, with its details and a button that jumps to it. Returns null if there are
- * none.
+ * none. `reportHref` is the link to the run's report, which is shown if the run has an explanation.
  */
-export function violationPanel(session: Session): HTMLElement | null {
+export function violationPanel(session: Session, reportHref: string): HTMLElement | null {
   if (session.model.info.verdict.violations.length === 0) return null;
   const panel = h('section', { class: 'violation', 'aria-label': t`Violation` });
-  const render = (): void => replaceChildren(panel, ...content(session));
+  const render = (): void => replaceChildren(panel, ...content(session, reportHref));
   session.onChange((change) => {
     if (change === 'violation') render();
   });
@@ -21,7 +20,7 @@ export function violationPanel(session: Session): HTMLElement | null {
   return panel;
 }
 
-function content(session: Session): Child[] {
+function content(session: Session, reportHref: string): Child[] {
   const {
     verdict: { violations },
     explanation,
@@ -46,7 +45,7 @@ function content(session: Session): Child[] {
     violations.length > 1 ? turner(session, at, violations.length) : null,
     explanation === undefined
       ? null
-      : h('a', { class: 'plain to-report', href: reportLink(new URL(location.href)) }, t`Report`),
+      : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
     h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
   ];
 }

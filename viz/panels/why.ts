@@ -12,7 +12,7 @@ import { describeTraceEvent } from '../model/describe_event.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
-import { jump, section } from './parts.ts';
+import { jump, section } from '../drawing/parts.ts';
 
 interface Cause {
   readonly event: number;

@@ -7,7 +7,7 @@ import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { Explanation, MessageFate, Payload, SourceExcerpt, Step } from '../../sim/trace/explanation.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { facts, section } from '../panels/parts.ts';
+import { facts, section } from '../drawing/parts.ts';
 import { describeFate, describePlace } from './describe_step.ts';
 
 /** Renders the details of a step of the failing or the passing run. `link` leads to it in the timeline. */

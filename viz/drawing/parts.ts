@@ -1,5 +1,5 @@
 /** Building blocks for the inspector's sections. */
-import { type Child, h } from '../drawing/dom.ts';
+import { type Child, h } from './dom.ts';
 
 export function section(title: string, ...children: readonly Child[]): HTMLElement {
   return h('section', { class: 'part' }, h('h3', {}, title), ...children);

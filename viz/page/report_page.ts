@@ -15,12 +15,12 @@ import { describeRole, describeTerm } from '../model/describe_event.ts';
 import { Role, spanAt } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translatedGuarantee, translatedMessage } from '../model/text.ts';
-import { languageSwitch, logo } from '../page/header.ts';
-import { timelineLink } from '../page/link.ts';
-import { faultSummary } from './fault_summary.ts';
-import { extentOf, firstSelection } from './rows.ts';
-import { SequenceDiagram } from './sequence_diagram.ts';
-import { stepDetails } from './step_details.ts';
+import { languageSwitch, logo } from './header.ts';
+import { timelineLink } from './link.ts';
+import { faultSummary } from '../report/fault_summary.ts';
+import { extentOf, firstSelection } from '../report/rows.ts';
+import { SequenceDiagram } from '../report/sequence_diagram.ts';
+import { stepDetails } from '../report/step_details.ts';
 
 /** Below this width the page is one column, as in style/report.css. */
 const narrow = '(width < 1000px)';
