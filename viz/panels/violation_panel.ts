@@ -43,9 +43,7 @@ function content(session: Session, reportHref: string): Child[] {
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
-    explanation === undefined
-      ? null
-      : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
+    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
     h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
   ];
 }
