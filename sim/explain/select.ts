@@ -442,7 +442,7 @@ class Selector {
 function citedBy({ evidence, operations }: Violation, actions: readonly Action[]): Action[] {
   const ofOperations = operations.flatMap((id) => actions.find(({ operation }) => operation === id) ?? []);
   const ofEvents = evidence.flatMap((event) => actions.find(({ events }) => events.includes(event)) ?? []);
-  // Of many lines that report the same thing, the first shows the cause as well as any.
+  // Of many lines that report the same thing, the first is enough to show the cause.
   const isRepetitive = ofEvents.length > 2 && new Set(ofEvents.map(textOf)).size === 1;
   return [...new Set([...ofOperations, ...ofEvents.slice(0, isRepetitive ? 1 : undefined)])].slice(
     0,

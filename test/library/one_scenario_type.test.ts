@@ -79,9 +79,11 @@ it('injects a bug into an etcd that runs alongside a program', () => {
   expect([run(mixed).passed, run(mixed, { bugs: ['local-reads'] }).passed]).toEqual([true, false]);
 });
 
-it('runs a scenario that has only a workload on etcd', () => {
-  const { passed, summary } = run({ workload: registers(mixedRegisters) }, { durationMs: 3000 });
-  expect([passed, summary.revision > 1]).toEqual([true, true]);
+it('runs a scenario that has only a workload on etcd', async () => {
+  const only = { workload: registers(mixedRegisters) };
+  expect(run(only).summary.revision).toBeGreaterThan(1);
+  // One seed's faults can keep a kind of operation from ever succeeding, so the pass takes several.
+  await expect(runSimTest('a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(/3 seeds/);
 });
 
 it('names an invalid option as it was written', () => {
