@@ -1,7 +1,7 @@
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { CrashMode, DiskFaultSettings } from '../world/disk/faults.ts';
 import type { DnsMode } from '../world/dns.ts';
-import type { Segmentation } from '../world/tcp.ts';
+import type { Segmentation } from '../world/tcp_segment.ts';
 import type { BitRotOptions } from './disk.ts';
 import type { MachineList, MachineRef } from './fields.ts';
 import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';

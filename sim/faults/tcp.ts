@@ -13,7 +13,7 @@ import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { DnsMode } from '../world/dns.ts';
-import type { Segmentation } from '../world/tcp.ts';
+import type { Segmentation } from '../world/tcp_segment.ts';
 import { fault, faultLabel, type FaultWorld, type NameOf, type VerbHost } from './fault.ts';
 import { endpointList, type MachineList } from './fields.ts';
 import { fewerEnds } from './network.ts';

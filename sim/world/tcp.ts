@@ -9,52 +9,11 @@
  *
  * Acknowledgements and window updates are not segments. The sender learns of them, and of losses, at once.
  */
-import type { BoundaryKind } from './boundaries.ts';
-import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
+import { type DropReason, otherTraffic } from './network.ts';
 import { type BindOptions, isLoopback, PortTable, type SocketAddress, sourceFor } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import { TcpSocket } from './tcp_socket.ts';
-
-/** A TCP segment on a link. A `probe` has no data: it is a keep-alive or a window probe. */
-export interface TcpSegment {
-  readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset' | 'probe';
-  readonly from: number;
-  readonly to: number;
-  /** The position of a `data` or `close` segment within its direction of the connection. Otherwise -1. */
-  readonly sequence: number;
-  readonly bytes: Uint8Array;
-  /** The trace event that caused the segment. */
-  readonly cause: number;
-}
-
-/**
- * Connects TCP to the scheduler and the trace. `onSend` and `onDeliver` return the id of the trace event that
- * they record. A `sent` parameter is the id that `onSend` returned for that segment.
- */
-export interface TcpHost {
-  readonly network: VirtualNetwork;
-  readonly random: RandomStream;
-  nowNs(): number;
-  after(delayNs: number, task: () => void): void;
-  onSend(segment: TcpSegment): number;
-  onDeliver(segment: TcpSegment, sent: number): number;
-  onDrop(segment: TcpSegment, sent: number, reason: DropReason): void;
-}
-
-/** The process that owns some sockets. */
-export interface TcpOwner {
-  readonly machine: { readonly number: number; readonly cause: number };
-  post(callback: () => unknown, delayNs: number, cause: number): void;
-  onEnd(callback: () => void): void;
-  boundary(kind: BoundaryKind, peer: number): void;
-  /** Observes the bytes that the process writes and reads. */
-  onTransfer?(
-    local: SocketAddress,
-    remote: SocketAddress,
-    direction: 'write' | 'read',
-    bytes: Uint8Array,
-  ): void;
-}
+import type { Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
+import { type Binding, TcpSocket } from './tcp_socket.ts';
 
 /** A listening port. */
 export interface TcpListener {
@@ -62,29 +21,6 @@ export interface TcpListener {
   readonly port: SocketAddress['port'];
   /** Stops accepting connections. */
   close(): void;
-}
-
-/** A listener, as the port table holds it. */
-export interface Binding {
-  /** When it was last given a connection, as a count of all connections. */
-  lastTurn: number;
-  readonly sockets: TcpSockets;
-  readonly accept: (socket: TcpSocket) => void;
-}
-
-/**
- * How a machine's reads divide the byte stream:
- *
- * - `normal`: a read returns everything that has arrived.
- * - `split`: a read may end at any byte.
- * - `coalesce`: the reader wakes up late, so that one read returns several writes.
- */
-export type Segmentation = 'normal' | 'split' | 'coalesce';
-
-/** What the two ends of a connection share. */
-export interface TcpPath {
-  /** Whether the network drops all its segments. */
-  isBlackholed: boolean;
 }
 
 const keyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;

@@ -12,9 +12,9 @@
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
-import type { SocketAddress } from './ports.ts';
+import type { PortTable, SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { TcpNetwork, TcpPath, TcpSegment, TcpSockets } from './tcp.ts';
+import type { Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
 
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
@@ -27,6 +27,32 @@ export interface KeepAlive {
   readonly intervalSeconds: number;
   /** After this many such probes, the connection fails with ETIMEDOUT. */
   readonly probes: number;
+}
+
+/** The open sockets of one process. */
+interface OwnedSockets {
+  readonly owner: TcpOwner;
+  readonly open: Set<TcpSocket>;
+}
+
+/** A listener, as the port table holds it. */
+export interface Binding {
+  /** When it was last given a connection, as a count of all connections. */
+  lastTurn: number;
+  readonly sockets: OwnedSockets;
+  readonly accept: (socket: TcpSocket) => void;
+}
+
+/** What a socket needs from `TcpNetwork`, which documents these members. */
+interface Kernels {
+  readonly host: TcpHost;
+  readonly ports: PortTable<Binding>;
+  readonly live: Set<TcpSocket>;
+  readonly segmentation: ReadonlyMap<number, Segmentation>;
+  nextListenerAt(address: SocketAddress): Binding | undefined;
+  readRandom(machine: number): RandomStream;
+  isPowered(machine: number): boolean;
+  transmit(segment: TcpSegment, path: TcpPath, onArrival: (event: number) => void, onLoss?: () => void): void;
 }
 
 /** Linux's defaults for a socket that only enables SO_KEEPALIVE. */
@@ -60,8 +86,8 @@ export class TcpSocket {
    * @internal
    */
   retransmitNs = 0;
-  private readonly tcp: TcpNetwork;
-  private readonly sockets: TcpSockets;
+  private readonly tcp: Kernels;
+  private readonly sockets: OwnedSockets;
   private peer: TcpSocket | null = null;
   private state: 'connecting' | 'established' | 'over' = 'connecting';
   /** Whether the process has closed the socket. The kernel still sends what was written. */
@@ -95,7 +121,7 @@ export class TcpSocket {
   private lastHeardNs = 0;
 
   /** @internal */
-  constructor(tcp: TcpNetwork, sockets: TcpSockets, local: SocketAddress, remote: SocketAddress) {
+  constructor(tcp: Kernels, sockets: OwnedSockets, local: SocketAddress, remote: SocketAddress) {
     this.tcp = tcp;
     this.sockets = sockets;
     this.local = local;

@@ -177,7 +177,8 @@ export { type CallRules, type Script, script, sleep, until, type ScriptWait } fr
 export type { KeepAlive, TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
 export { type TcpHandler, TcpStream } from '../../world/tcp_stream.ts';
 export type { BindOptions, SocketAddress } from '../../world/ports.ts';
-export type { Segmentation, TcpListener, TcpSockets } from '../../world/tcp.ts';
+export type { Segmentation } from '../../world/tcp_segment.ts';
+export type { TcpListener, TcpSockets } from '../../world/tcp.ts';
 
 /** The machines of a scenario that names none. */
 export type DefaultMachines = { readonly etcd: EtcdService };

@@ -12,7 +12,7 @@ import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import type { CallFacts, RecordedCall } from '../../run/recorder.ts';
-import { networkCalls } from './net/system_calls.ts';
+import { networkCalls } from './network_calls.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {

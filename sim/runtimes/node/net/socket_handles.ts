@@ -30,7 +30,7 @@ import {
 } from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import { type Completion, ownerOf, type Request, StreamHandle } from './stream_handle.ts';
-import type { SocketEvent, SocketInfo } from './system_calls.ts';
+import type { SocketEvent, SocketInfo } from '../network_calls.ts';
 
 /** The parts of a `net.Socket` that its handle uses. */
 interface Owner {

@@ -9,7 +9,7 @@ import { internalBinding, requireInternal } from '../internals.ts';
 import { type ActiveHandle, captureStack, current, notSimulatedStub } from '../process.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import type { Request } from './stream_handle.ts';
-import type { UdpEvent } from './system_calls.ts';
+import type { UdpEvent } from '../network_calls.ts';
 
 const { newAsyncId } = requireInternal('internal/async_hooks') as { readonly newAsyncId: () => number };
 const uv = internalBinding('uv') as { getErrorMap(): Map<number, [code: string, message: string]> };

@@ -1,12 +1,12 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
-import { UdpSocket } from '../../../run/udp.ts';
-import type { Lookup } from '../../../world/dns.ts';
-import type { BindOptions, SocketAddress } from '../../../world/ports.ts';
-import type { TcpListener } from '../../../world/tcp.ts';
-import type { KeepAlive, TcpErrorCode, TcpSocket } from '../../../world/tcp_socket.ts';
-import { TcpStream } from '../../../world/tcp_stream.ts';
-import type { CallbackId } from '../protocol.ts';
-import type { RemoteProcess } from '../remote_process.ts';
+import { UdpSocket } from '../../run/udp.ts';
+import type { Lookup } from '../../world/dns.ts';
+import type { BindOptions, SocketAddress } from '../../world/ports.ts';
+import type { TcpListener } from '../../world/tcp.ts';
+import type { KeepAlive, TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
+import { TcpStream } from '../../world/tcp_stream.ts';
+import type { CallbackId } from './protocol.ts';
+import type { RemoteProcess } from './remote_process.ts';
 
 /** An event of a `TcpHandler`, as it is sent to the process in the worker thread. */
 export type SocketEvent =

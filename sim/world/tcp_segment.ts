@@ -1,0 +1,62 @@
+/** TCP's segments, and what TCP needs from the world and from the processes that own sockets. */
+import type { BoundaryKind } from './boundaries.ts';
+import type { DropReason, VirtualNetwork } from './network.ts';
+import type { SocketAddress } from './ports.ts';
+import type { RandomStream } from './random.ts';
+
+/** A TCP segment on a link. A `probe` has no data: it is a keep-alive or a window probe. */
+export interface TcpSegment {
+  readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset' | 'probe';
+  readonly from: number;
+  readonly to: number;
+  /** The position of a `data` or `close` segment within its direction of the connection. Otherwise -1. */
+  readonly sequence: number;
+  readonly bytes: Uint8Array;
+  /** The trace event that caused the segment. */
+  readonly cause: number;
+}
+
+/**
+ * Connects TCP to the scheduler and the trace. `onSend` and `onDeliver` return the id of the trace event that
+ * they record. A `sent` parameter is the id that `onSend` returned for that segment.
+ */
+export interface TcpHost {
+  readonly network: VirtualNetwork;
+  readonly random: RandomStream;
+  nowNs(): number;
+  after(delayNs: number, task: () => void): void;
+  onSend(segment: TcpSegment): number;
+  onDeliver(segment: TcpSegment, sent: number): number;
+  onDrop(segment: TcpSegment, sent: number, reason: DropReason): void;
+}
+
+/** The process that owns some sockets. */
+export interface TcpOwner {
+  readonly machine: { readonly number: number; readonly cause: number };
+  post(callback: () => unknown, delayNs: number, cause: number): void;
+  onEnd(callback: () => void): void;
+  boundary(kind: BoundaryKind, peer: number): void;
+  /** Observes the bytes that the process writes and reads. */
+  onTransfer?(
+    local: SocketAddress,
+    remote: SocketAddress,
+    direction: 'write' | 'read',
+    bytes: Uint8Array,
+  ): void;
+}
+
+/**
+ * How a machine's reads divide the byte stream:
+ *
+ * - `normal`: a read returns everything that has arrived.
+ * - `split`: a read may end at any byte.
+ * - `coalesce`: the reader wakes up late, so that one read returns several writes.
+ */
+export type Segmentation = 'normal' | 'split' | 'coalesce';
+
+/** What the two ends of a connection share. */
+export interface TcpPath {
+  /** Whether the network drops all its segments. */
+  isBlackholed: boolean;
+}
+
