@@ -59,4 +59,3 @@ export interface TcpPath {
   /** Whether the network drops all its segments. */
   isBlackholed: boolean;
 }
-
