@@ -13,7 +13,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [unit, node24, lint, oracle, browser, examples, compatibility, package, node_suite, fuzz, long, bench]
+        part:
+          [
+            unit,
+            node24,
+            lint,
+            oracle,
+            browser,
+            examples,
+            compatibility,
+            package,
+            node_suite,
+            fuzz,
+            long,
+            bench,
+          ]
     timeout-minutes: 120
     runs-on: ubuntu-latest
     container:

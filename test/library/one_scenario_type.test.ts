@@ -83,7 +83,9 @@ it('runs a scenario that has only a workload on etcd', async () => {
   const only = { workload: registers(mixedRegisters) };
   expect(run(only).summary.revision).toBeGreaterThan(1);
   // One seed's faults can keep a kind of operation from ever succeeding, so the pass takes several.
-  await expect(runSimTest('a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(/3 seeds/);
+  await expect(runSimTest('a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(
+    /3 seeds/,
+  );
 });
 
 it('names an invalid option as it was written', () => {
