@@ -1,6 +1,7 @@
 /** Explains a failing run for its report, with excerpts from the user's files and without credentials. */
 import { explainRun, type ExplainOptions } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
+import type { AnyService } from '../run/service.ts';
 import { readProjectFile } from '../runtimes/node/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
 import { faultsOf } from '../faults/registry.ts';
@@ -17,7 +18,14 @@ import type { RunInfo } from '../trace/run_info.ts';
  */
 export function explained(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined) return file;
-  return withoutCredentials(explainRun(request, file, { readSource: readProjectFile, ...options }));
+  return withoutCredentials(
+    explainRun(request, file, { readSource: readProjectFile, ...options }),
+    environmentsOf(request.scenario.machines),
+  );
+}
+
+function environmentsOf(services: Readonly<Record<string, AnyService>>): object[] {
+  return Object.values(services).flatMap(({ env = {}, parts = {} }) => [env, ...environmentsOf(parts)]);
 }
 
 /** Like `explained`, for the result of shrinking the run of `request`. */

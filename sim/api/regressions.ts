@@ -21,6 +21,8 @@ import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
 import { familyOf, isFault } from '../run/fault_counts.ts';
 import { injectsFaults, type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
+import { redactText } from '../trace/redact.ts';
+import { firstWordOf } from '../world/boundaries.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { defaultLinks } from '../world/network.ts';
 
@@ -109,7 +111,14 @@ function formatJson(value: unknown, indent: string): string {
 }
 
 function faultsOf({ faultSchedule }: RunInfo): ScheduledFault[] {
-  return faultSchedule.filter((fault) => !isAnnotation(fault));
+  return faultSchedule.filter((fault) => !isAnnotation(fault)).map(withoutQuotedCredentials);
+}
+
+/** The file gets committed, and a trigger may quote a log line. A replay needs only its first word. */
+function withoutQuotedCredentials(fault: ScheduledFault): ScheduledFault {
+  const { trigger } = fault;
+  if (trigger?.text === undefined || redactText(trigger.text) === trigger.text) return fault;
+  return { ...fault, trigger: { ...trigger, text: firstWordOf(trigger.text) } };
 }
 
 function machinesOf({ lanes }: RunInfo): string[] {

@@ -19,13 +19,14 @@ import { failureReason } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
-import { redactRun } from '../trace/redact.ts';
+import { redactRun, redactText } from '../trace/redact.ts';
 
 const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';
 const ownerFileName = '.owner';
 
-/** The paths of the files that `save` wrote. */ export interface WrittenFiles {
+/** The paths of the files that `save` wrote. */
+export interface WrittenFiles {
   /** The path of `trace.detcd`, which `replay` and `shrink` accept. */
   readonly trace: string;
   /** The path of the HTML report, or null if the viewer has not been built. */
@@ -33,8 +34,13 @@ const ownerFileName = '.owner';
 }
 
 /** Redacts a run's credentials, unless DETCD_REDACT is 0. */
-export function withoutCredentials(file: RunFile): RunFile {
-  return process.env['DETCD_REDACT'] === '0' ? file : redactRun(file);
+export function withoutCredentials(file: RunFile, environments?: readonly object[]): RunFile {
+  return process.env['DETCD_REDACT'] === '0' ? file : redactRun(file, environments);
+}
+
+/** Redacts the credentials in a text, unless DETCD_REDACT is 0. */
+export function textWithoutCredentials(text: string): string {
+  return process.env['DETCD_REDACT'] === '0' ? text : redactText(text);
 }
 
 /** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */

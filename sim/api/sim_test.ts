@@ -35,7 +35,7 @@ import {
   seedOf,
   withStoredFaults,
 } from './regressions.ts';
-import { claimDirectory, reportIn, writeRunFiles } from './run_files.ts';
+import { claimDirectory, reportIn, textWithoutCredentials, writeRunFiles } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_request.ts';
 import { loadScenario } from './scenario_file.ts';
 import { recordOutcome, type TestOutcome } from './suite_index.ts';
@@ -173,7 +173,7 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
     const occurrence = count(declarationCounts, JSON.stringify([file, name]));
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
-        recordOutcome(runsDirectory, { path: testPath, name: fullName, occurrence }, outcome);
+        recordOutcome(runsDirectory, { path: testPath, name: fullName, occurrence }, { ...outcome, summary: textWithoutCredentials(outcome.summary) });
       record({ status: 'unfinished', summary: 'The test is still running, or its process was stopped.' });
       try {
         if (options.file !== undefined && runner !== 'jest')
@@ -263,7 +263,7 @@ export async function runSimTest(
       const [headline, ...details] =
         problem === null ? explainFailure(request, file, options, fullName, directory) : problem;
       const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-      if (search !== null) lines.push(...describeFailures(search), '');
+      if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
       else if (request.faultSchedule !== undefined)
         lines.push(
           `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,

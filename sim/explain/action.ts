@@ -50,6 +50,8 @@ export interface MessageAction extends ActionBase {
   readonly failure?: (Moment & { readonly text: string }) | undefined;
   /** The id of the client operation that it is. */
   readonly operation?: number;
+  /** Whether it only sets up or probes a connection, which client libraries do of their own accord. */
+  readonly isSetup?: boolean;
 }
 
 /** An action on one machine or client. */
@@ -130,6 +132,11 @@ export function isHit(action: Action): boolean {
   return (
     action.failure !== undefined || legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival))
   );
+}
+
+/** Whether an action is a client library's routine, and nothing went wrong with it. */
+export function isHousekeeping(action: Action): boolean {
+  return action.kind === 'message' && action.isSetup === true && !isHit(action);
 }
 
 /** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */

@@ -7,7 +7,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow, Step } from '../trace/explanation.ts';
-import { abridge, type Action, identityOf, isHit, outcomeOf, textOf, withoutNumbers } from './action.ts';
+import { abridge, type Action, identityOf, isHit, isHousekeeping, outcomeOf, textOf, withoutNumbers } from './action.ts';
 import type { RunActions } from './run_actions.ts';
 import type { PlacedStep } from './steps.ts';
 import type { Selection } from './select.ts';
@@ -27,6 +27,7 @@ function behaviourOf(run: RunActions): Map<number, Action[]> {
     (action) =>
       !run.internalLanes.has(action.lane) &&
       action.kind !== 'service' &&
+      !isHousekeeping(action) &&
       !(action.kind === 'process' && isHit(action)),
   );
   return groupBy(own, ({ lane }) => lane);
@@ -64,6 +65,11 @@ export function firstDifference(
   return differences.filter((each) => timeOf(each) <= endNs).sort((a, b) => timeOf(a) - timeOf(b))[0];
 }
 
+/** A restart counts too, because the fault that ended the process is not an action. */
+function isEndOfProcess(action: Action): boolean {
+  return action.kind === 'process' && /^explain\/(?:restarts|exits|fails)$/.test(action.label.messageId);
+}
+
 /** Describes a difference in one sentence. */
 export function describeDifference(
   { failing, passing }: Difference,
@@ -77,7 +83,7 @@ export function describeDifference(
       machine,
       passing: phrase(passing as Action),
     });
-  if (passing !== undefined && failing.kind === 'process' && passing.kind !== 'process')
+  if (passing !== undefined && isEndOfProcess(failing) && passing.kind !== 'process')
     return msg('explain/interrupted', '{machine} ends before it gets to: {passing}', {
       machine,
       passing: phrase(passing),
@@ -158,6 +164,7 @@ function outcomeOfStep(step: Step): string {
     'column' in step && step.column,
     step.label.message,
     fate?.status,
+    fate?.note?.messageId,
     reply?.label.message,
     reply?.fate.status,
   ].join(' ');

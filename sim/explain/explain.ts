@@ -101,7 +101,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
         const isInjected = moved?.info.faultSchedule.some(
           (entry) => entry.atNs === atNs && !isAnnotation(entry),
         );
-        return isInjected === true ? hasViolation(moved as RunFile, violation) : null;
+        if (moved === undefined || isInjected !== true) return null;
+        if (hasViolation(moved, violation)) return true;
+        return moved.info.verdict.passed ? false : null;
       },
     );
   const explanation: Explanation = {

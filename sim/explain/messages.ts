@@ -65,8 +65,13 @@ class Obstacles {
     const { trace, world } = this.capture;
     const reason = dropReasons[trace.arg(drop, argument('drop', 'reason'))];
     if (reason === 'partition') return msg('explain/by-partition', 'a partition');
-    if (reason === 'targetDown' || reason === 'restarted')
-      return msg('explain/by-down', '{machine} was down', { machine: world.nameOf(trace.lanes[drop] ?? 0) });
+    if (reason === 'targetDown' || reason === 'restarted') {
+      const lane = trace.lanes[drop] ?? 0;
+      const machine = world.nameOf(lane);
+      return (this.interruptions.get(lane)?.[0] ?? Infinity) > drop
+        ? msg('explain/by-unstarted', '{machine} had not started yet', { machine })
+        : msg('explain/by-down', '{machine} was down', { machine });
+    }
     if (reason === 'blackhole') return msg('explain/by-blackhole', 'the connection is blackholed');
     return reason === 'reset' ? msg('explain/by-reset', 'a reset') : msg('explain/by-loss', 'packet loss');
   }
@@ -185,9 +190,9 @@ function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
       const answer =
         exchange.response &&
         legOf(obstacles, server, exchange.response, response, ask ? responseLabelMax : requestLabelMax);
-      return ask === undefined
-        ? messageOf(capture, timeouts, server, answer as Leg, undefined, undefined)
-        : messageOf(capture, timeouts, client, ask, answer, isFirst ? call : undefined);
+      if (ask === undefined) return messageOf(capture, timeouts, server, answer as Leg, undefined, undefined);
+      const action = messageOf(capture, timeouts, client, ask, answer, isFirst ? call : undefined);
+      return exchange.isSetup === true ? { ...action, isSetup: true } : action;
     });
   });
   return [...messages, ...recorder.calls.filter((call) => !sent.has(call)).flatMap(unsent(capture))];

@@ -14,7 +14,7 @@ import { parseLogLine } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/logs.ts';
 import { Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Action, type Capture, type LocalAction, localAction } from './action.ts';
+import { abridge, type Action, type Capture, isHousekeeping, type LocalAction, localAction } from './action.ts';
 import { fileActions } from './files.ts';
 import { messagesOf } from './messages.ts';
 
@@ -57,7 +57,8 @@ export class RunActions {
       .filter(isShown)
       .sort((a, b) => a.order - b.order);
     const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]));
-    for (const action of this.all) {
+    // A chain of causes leads through a library's handshake to what the program did before it.
+    for (const action of this.all.filter((each) => !isHousekeeping(each))) {
       const add = (lane: number, event: number, order: number): void => {
         const key = `${lane}:${event}`;
         this.byInput.set(key, [...(this.byInput.get(key) ?? []), { action, order }]);

@@ -17,7 +17,7 @@ import { type MessageField, msg } from '../base/message.ts';
 import type { StateRead } from '../run/recorder.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
-import { type Action, identityOf, isHit, lanesOf, outcomeOf, shapeOf, textOf } from './action.ts';
+import { type Action, identityOf, isHit, isHousekeeping, lanesOf, outcomeOf, shapeOf, textOf } from './action.ts';
 import type { Episode } from './faults.ts';
 import type { RunActions } from './run_actions.ts';
 
@@ -51,7 +51,7 @@ export interface SelectionInput {
 export const rowsMax = 13;
 const faultsMax = 4;
 const evidenceMax = 5;
-/** A value that more actions mention does not identify anything. */
+/** A value that more actions mention identifies at most the action that introduced it. */
 const mentionsMax = 8;
 
 const Score = {
@@ -105,7 +105,7 @@ class Selector {
     const marks = [...violation.evidence, ...[...this.cited, ...input.given].map(({ order }) => order)];
     const last = Math.max(...marks.filter((order) => trace.timesNs[Math.floor(order)] === this.endNs));
     this.endOrder = last;
-    this.actions = run.all.filter((action) => this.isInTime(action));
+    this.actions = run.all.filter((action) => this.isInTime(action) && !isHousekeeping(action));
   }
 
   private isInTime({ atNs, order }: Action): boolean {
@@ -134,7 +134,7 @@ class Selector {
   }
 
   private nominate(action: Action | undefined, score: number): void {
-    if (action === undefined || !this.isInTime(action) || isFirstStart(action)) return;
+    if (action === undefined || !this.isInTime(action) || isFirstStart(action) || isHousekeeping(action)) return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 
@@ -268,11 +268,13 @@ class Selector {
     );
   }
 
-  /** Returns the actions that mention one of the values, leaving out the values that many mention. */
+  /** Returns the actions that mention one of the values. If many do, only the first, which introduced it. */
   private mentions(values: readonly string[], among: readonly Action[]): Action[] {
     const found = new Map(values.map((value) => [value, [] as Action[]]));
     for (const action of among) for (const word of wordsIn(action)) found.get(word)?.push(action);
-    return [...found.values()].filter(({ length }) => length <= mentionsMax).flat();
+    return [...found.values()]
+      .filter(({ length }) => length <= 3 * mentionsMax)
+      .flatMap((actions) => (actions.length <= mentionsMax ? actions : actions.slice(0, 1)));
   }
 
   private addValues(): void {

@@ -15,7 +15,10 @@ import type { FaultWindow } from '../trace/explanation.ts';
 
 const offsetsMs = [1, 20, 100, 250, 500, 1000, 3000];
 
-/** Replays the run with the fault at another time. Returns null if the fault was not injected then. */
+/**
+ * Replays the run with the fault at another time, and returns whether it fails. Returns null if the fault was not
+ * injected then, or if the run fails in another way.
+ */
 export type Trial = (atNs: number) => boolean | null;
 
 /** Searches with at most `replays` trials, at times from 0 to `lastNs`. Returns undefined without a result. */

@@ -34,6 +34,8 @@ export interface Exchange {
   readonly response?: WireMessage | undefined;
   /** The HTTP/2 stream. */
   readonly stream?: number;
+  /** Whether it only sets up or probes the connection. */
+  readonly isSetup?: boolean;
 }
 
 /** One direction of a connection. `bytes` has one byte per character. */
@@ -266,13 +268,19 @@ function respMessages(bytes: string): WireMessage[] {
   }
 }
 
+const setupCommand = /^(?:hello|auth|client|select|info|ping|command|sentinel|readonly|quit)(?: |$)/i;
+
+function isRespSetup({ request, response }: Exchange): boolean {
+  return setupCommand.test(request?.title ?? '') && !/^(?:WRONGPASS|NOAUTH) /.test(response?.title ?? '');
+}
+
 function decodeResp(client: string, server: string): Exchange[] {
   const [commands, replies] = [respMessages(client), respMessages(server)];
   // After a subscription, replies no longer correspond to commands one to one.
   const subscription = commands.findIndex(({ title }) => /^[ps]?subscribe /i.test(title));
   const paired = subscription < 0 ? commands.length : subscription;
   return [
-    ...inPairs('resp', commands, replies.slice(0, paired)),
+    ...inPairs('resp', commands, replies.slice(0, paired)).map((each) => ({ ...each, isSetup: isRespSetup(each) })),
     ...inPairs('resp', [], replies.slice(paired)),
   ];
 }

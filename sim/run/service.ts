@@ -73,6 +73,8 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
   readonly clientRules?: CallRules;
   /** The options that it was made from, for deriving a variant. The runner ignores them. */
   readonly options?: unknown;
+  /** The environment variables of its programs. Reports redact the credentials among them. */
+  readonly env?: Readonly<Record<string, string>>;
   /** The services that it combines, if `processes` or `versions` created it. */
   readonly parts?: Readonly<Record<string, AnyService>>;
   /** Creates the machines of one run, usually with `context.spawn`. */

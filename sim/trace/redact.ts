@@ -4,7 +4,7 @@
  *
  *     headers and fields     authorization, cookie, and names such as password, secret, token and api_key
  *     text                   `password=x`, `"token": "x"`, `Bearer x`, `scheme://user:x@host`, Redis's AUTH
- *     well-known formats     JSON web tokens and PEM private keys
+ *     well-known formats     JSON web tokens, PEM private keys, and the keys of AWS, GitHub, Slack and Stripe
  *
  * The second also replaces every other occurrence of the longer values that the first has found. A numeric
  * `token` stays, because it is a fencing token. The faults' parameters stay, because a replay needs them.
@@ -16,20 +16,26 @@ import { Kind, kindSchemas, textArguments } from './kinds.ts';
 import { Trace } from './trace.ts';
 
 const placeholder = '[redacted]';
-const names = String.raw`[\w-]{0,40}?(?:pass(?:word|wd|phrase)|pwd|secret|token|(?:api|access|private|secret)[_-]?key|credentials?|authorization|cookie|session[_-]?id|signature)`;
+const names = String.raw`[\w-]{0,40}?(?:pass(?:word|wd|phrase)(?:[_-]?(?:hash|confirm(?:ation)?))?|[_-](?:pass|auth)|pwd|secret|token|(?:api|access|private|secret|signing|encryption|master|auth)[_-]?key|credentials?|authorization|cookie|session[_-]?id|signature)`;
+const assigns = String.raw`(?:: string =|=>|[!=]==?|[:=]|\?\?|\|\|)`;
 const secretName = new RegExp(`^(?:${names}|pass|auth)$`, 'i');
 const mayHaveSecret =
-  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|bearer|basic|:\/\/|eyJ/i;
+  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|bearer|basic|:\/\/|eyJ|k_|gh._|_pat_|xox|AKIA|^[\w+/]{64}$/i;
 
 /** In each pattern, the first group is kept and the second is the credential. */
 const literalPatterns = [
   /()(-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$))/g,
   /()\b(eyJ[\w-]{8,}\.[\w-]*(?:\.[\w-]*)?)/g,
-  /(:\/\/[^\s/:@"']*:)([^\s/@"']+)(?=@)/g,
+  /()\b((?:[sr]k_(?:live|test)|gh[pousr]|github_pat)_\w{12,}|xox[abprs]-[\w-]{10,}|AKIA[A-Z\d]{16})/g,
+  // Logs and source excerpts split a PEM key into lines.
+  /()(^(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{64}$)/g,
+  /(:\/\/[^\s/:@"']*:)([^\s/"']+)(?=@)/g,
+  new RegExp(String.raw`(<${names}>)([^<]+)`, 'gi'),
+  new RegExp(String.raw`(\bname="${names}"\s+)(\S+)`, 'gi'),
   /(\b(?:Bearer|Basic) )((?=[a-z]*[^a-z\s"'`$])[\w.~+/=-]{6,})/g,
   new RegExp(String.raw`(\b(?:${names}|pass)\\*["']?\]?\s*[:=]\s*\\+")((?:[^"\\]|\\+[^"\\])+)`, 'gi'),
-  new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*(?:[:=]|\?\?|\|\|)\s*")((?:[^"\\\n]|\\.)+)`, 'gi'),
-  new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*(?:[:=]|\?\?|\|\|)\s*')((?:[^'\\\n]|\\.)+)`, 'gi'),
+  new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*${assigns}\s*")((?:[^"\\\n]|\\.)+)`, 'gi'),
+  new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*${assigns}\s*')((?:[^'\\\n]|\\.)+)`, 'gi'),
   new RegExp(String.raw`(\b${names}["']?\s*[:=]\s*\x60)([^\x60$]+)(?=\x60)`, 'gi'),
   new RegExp(String.raw`([?&]${names}=)([^\s&"'\x60\\$]+)`, 'gi'),
 ];
@@ -37,7 +43,7 @@ const literalPatterns = [
 const textPatterns = [
   ...literalPatterns,
   /(\b(?:authorization|cookie): )([^\s"'[{][^\r\n"']*)/gi,
-  new RegExp(String.raw`(\b${names}(?:=|"?: ?))([^\s&,;"'\x60\\[\]{}()]+)`, 'gi'),
+  new RegExp(String.raw`(\b${names}(?:=(?!>)| = |"?: ?)|--${names} )([^\s&,;"'\x60\\[\]{}()]+)`, 'gi'),
   /(^(?:AUTH|auth|(?:HELLO|hello) \d+ (?:AUTH|auth)) )(\S+(?: \S+)?)$/g,
   /(^(?:HELLO|hello) \d+ (?:AUTH|auth) \S+ )(\S+)/g,
 ];
@@ -63,12 +69,12 @@ class Redactor {
       const redacted = JSON.stringify(this.value(parsed));
       return redacted === JSON.stringify(parsed) ? text : redacted;
     }
-    const replaced = patterns.reduce(
+    // Known values go first, because a pattern may match only the first word of one.
+    return patterns.reduce(
       (rest, pattern) =>
         rest.replace(pattern, (_, kept: string, secret: string) => kept + this.secret(kept, secret)),
-      text,
+      this.spread.reduce((rest, secret) => rest.replaceAll(secret, placeholder), text),
     );
-    return this.spread.reduce((rest, secret) => rest.replaceAll(secret, placeholder), replaced);
   }
 
   /** Redacts plain JSON data. `name` is the field that holds it. */
@@ -97,7 +103,7 @@ class Redactor {
   }
 
   private secret(context: string, value: string): string {
-    const isHarmless = /^(?:true|false|null|undefined|)$/.test(value) || value.startsWith(placeholder);
+    const isHarmless = /^(?:true|false|null|undefined|string|)$/.test(value) || value.startsWith(placeholder);
     if (isHarmless || (/token/i.test(context) && /^\d+n?$/.test(value))) return value;
     // The parts of `Bearer x` and of `a=x; b=y` may each turn up alone. A plain word may be prose.
     for (const part of [value, ...value.split(/^(?:Bearer|Basic) |(?:^|; ?)[\w-]+=(?=.)/)])
@@ -119,12 +125,14 @@ function parseObject(text: string): unknown {
 
 /**
  * Returns the run without credentials. If that changes a string of the trace, the result has a
- * `redactedDigest`. Its `digest` is still that of the run.
+ * `redactedDigest`. Its `digest` is still that of the run. The credentials among the variables of
+ * `environments` are also replaced.
  */
-export function redactRun({ info, trace }: RunFile): RunFile {
+export function redactRun({ info, trace }: RunFile, environments: readonly object[] = []): RunFile {
   const redactor = new Redactor();
-  const { verdict, explanation, detail, input, activity } = info;
-  const shown = JSON.parse(JSON.stringify({ verdict, explanation, detail, input, activity })) as object;
+  redactor.value(environments);
+  const { verdict, explanation, detail, input, activity, warnings } = info;
+  const shown = JSON.parse(JSON.stringify({ verdict, explanation, detail, input, activity, warnings })) as object;
   const faultTexts = new Set<number>();
   for (let event = 0; event < trace.length; event++)
     if (trace.kinds[event] === Kind.fault) faultTexts.add(trace.arg(event, 0));
@@ -147,6 +155,11 @@ export function redactRun({ info, trace }: RunFile): RunFile {
   if (strings.every((text, id) => text === trace.strings[id])) return { info: { ...info, ...fields }, trace };
   const copy = withStrings(trace, strings);
   return { info: { ...info, ...fields, redactedDigest: copy.digestText }, trace: copy };
+}
+
+/** Redacts a text that stands alone. */
+export function redactText(text: string): string {
+  return new Redactor().text(text);
 }
 
 /** Copies a trace with other strings. Two of them may have become equal, so their ids can change. */

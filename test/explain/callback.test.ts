@@ -141,6 +141,16 @@ it.each([
   ['body {"refresh_token":"abc', 'body {"refresh_token":"[redacted]'],
   ['redis://:pw@cache:6379', 'redis://:[redacted]@cache:6379'],
   ['Authorization: Basic dXNlcjpwdw==', 'Authorization: [redacted]'],
+  ['DB_PASS=abc --password def', 'DB_PASS=[redacted] --password [redacted]'],
+  ['postgres://app:p@ss@db/x', 'postgres://app:[redacted]@db/x'],
+  ['<password>a b</password>', '<password>[redacted]</password>'],
+  ['form-data; name="password"\r\n\r\nabc\r\n', 'form-data; name="password"\r\n\r\n[redacted]\r\n'],
+  ["Map { 'x-api-key' => 'abc' }", "Map { 'x-api-key' => '[redacted]' }"],
+  ["const apiKey: string = 'abc'", "const apiKey: string = '[redacted]'"],
+  ['put db/password = abc', 'put db/password = [redacted]'],
+  [`using ${'ghp'}_${'a1'.repeat(9)}`, 'using [redacted]'],
+  ['aB3+'.repeat(16), '[redacted]'],
+  ['ab34'.repeat(16), 'ab34'.repeat(16)],
   ['wrote { token: 33, key: "x" }', 'wrote { token: 33, key: "x" }'],
 ])('redacts %s', (text, expected) => {
   const file = runScenario({ ...staleRead, seed: '1' });

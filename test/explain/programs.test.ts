@@ -105,7 +105,8 @@ it('redacts credentials in the explanation, the detail and the trace', () => {
         'x-api-key': 'SECRET-4',
       }),
       BODY: JSON.stringify({ password: 'SECRET-5' }),
-      LOG: JSON.stringify(['postgres://app:SECRET-6@db/x', 'as', 'SECRET-2', { clientSecret: 'SECRET-7' }]),
+      LOG: JSON.stringify(['postgres://app:SECRET-6@db/x', 'as', 'SECRET-2', { clientSecret: 'SECRET-7' }, 'SECRET-8']),
+      DB_PASSWORD: 'SECRET-8',
     }),
     { replays: 1 },
   );

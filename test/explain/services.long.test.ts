@@ -86,6 +86,25 @@ it("redacts etcd's and Redis's authentication", () => {
   expect([...jsonLines(file)].join('').match(/.{0,40}SECRET.{0,9}/g)).toBeNull();
 });
 
+it("leaves out a Redis client's handshake", () => {
+  const client = `const cache = require('net').connect(6379, 'redis');
+    const commands = [['PING'], ['SELECT', '0'], ['GET', 'k']];
+    const send = (words) => cache.write('*' + words.length + '\\r\\n' + words.map((word) => '$' + word.length + '\\r\\n' + word + '\\r\\n').join(''));
+    cache.on('data', () => (commands.length > 0 ? send(commands.shift()) : console.log('missed')));
+    send(commands.shift());`;
+  const scenario = scenarioOf({ 'client.cjs': client }, (program) => ({
+    machines: { redis: redis(), client: program('client.cjs') },
+    durationMs: 1000,
+    recoveryMs: 100,
+    check: ({ logs }) => none(logs('missed')),
+  }));
+  expect(outline(explain({ scenario, faultSchedule: [] }).explanation)).toEqual([
+    'client > redis delivered: GET k => (nil)',
+    'client: missed',
+    'violation',
+  ]);
+});
+
 function explainBug(name: string, seed: string, bug: BugId) {
   return explain({ scenario: findScenario(name) as CompleteScenario, seed, bugs: [bug] }, { replays: 0 });
 }

@@ -52,6 +52,21 @@ it('a regression is stored with its faults, and keeps failing when its seed draw
   await expect(runTest(service({ victim: 3 }), 0)).rejects.toThrow('scenario/check');
 });
 
+it('a stored trigger quotes no credential, and still applies', async () => {
+  const scenario: Scenario = {
+    durationMs: 2000,
+    machines: { store: callback(({ log, after }) => (after(500, () => log('login password=abc')), {})) },
+    *nemesis(nemesis) {
+      nemesis.kill((yield* nemesis.untilLog('login')).machine);
+    },
+    check: ({ logs }) => logs('login').length === 1,
+  };
+  await expect(runTest(scenario, 1)).rejects.toThrow('scenario/check');
+  const stored = readCorpus(corpusPath(testPath()))['restarts']?.[0] as Regression;
+  expect(stored.faults[0]?.trigger?.text).toBe('login');
+  await expect(runTest(scenario, 0)).rejects.toThrow('scenario/check');
+});
+
 it('a fixed bug passes without a warning while the stored faults apply', async () => {
   const stored = await storeFailure();
   expect(planFor(stored, service({ hasBug: false })).stale).toBeNull();

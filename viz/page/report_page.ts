@@ -101,7 +101,7 @@ function headline({ info }: RunModel, { violation, guarantee }: Explanation): HT
   const others = new Set(info.verdict.violations.map((each) => each.id).filter((each) => each !== id));
   const notes = [
     location === undefined ? '' : `${location.file}:${location.line}`,
-    translatedGuarantee({ id, guarantee }),
+    guarantee === '' ? '' : t`expected: ${translatedGuarantee({ id, guarantee })}`,
     others.size === 0
       ? ''
       : t`also failed: ${[...others].slice(0, 2).join(', ')}` +

@@ -62,15 +62,16 @@ export function faultSummary(explanation: Explanation): HTMLElement {
   );
 }
 
-function windowCaption({ fromNs, toNs, trials, label }: FaultWindow): HTMLElement {
+function windowCaption({ fromNs, toNs, label }: FaultWindow): HTMLElement {
   const [from, to] = [formatStepTime(fromNs), formatStepTime(toNs)];
   const range =
-    fromNs === toNs ? t`Fails with the fault at ${from}` : t`Fails with the fault at ${from} to ${to}`;
+    fromNs === toNs
+ ? t`Of the times tried, it fails only with the fault at ${from}`
+ : t`Fails with the fault at each time tried from ${from} to ${to}`;
   return h(
     'figcaption',
     { title: translatedMessage(label) },
     range,
-    h('span', { class: 'quiet fault-time' }, ' ', t`(${trials.length} replays)`),
     h('span', { class: 'unseen' }, `. ${translatedMessage(label)}`),
   );
 }

@@ -54,6 +54,7 @@ const serviceShape = {
     .partial()
     .optional(),
   options: z.unknown().optional(),
+  env: z.unknown().optional(),
   parts: z.unknown().optional(),
   create: plainFunction,
 } satisfies ShapeOf<Service>;

@@ -102,6 +102,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
   return {
     kind: 'node',
     options: { ...options, program: file },
+    env,
     members: count,
     recoveryMs: 10_000,
     create(context) {
