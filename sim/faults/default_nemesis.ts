@@ -44,7 +44,7 @@ const faultFamilies = [
  * - `dns`: lookups that are slow, fail or return a stale address.
  * - `slowDisk`: slow fsync and slow reads.
  * - `fullDisk`: ENOSPC and short writes.
- * - `openFiles`: a limit of 64 open files for each process (EMFILE).
+ * - `openFiles`: EMFILE for a process that opens more files at once than it has needed so far.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
  * - `service`: the services' own fault types that define a `draw` function.
  *
@@ -224,6 +224,14 @@ function changeFileCalls(nemesis: Nemesis, machine: number, settings: DiskFaultS
   const { hasOpenedFiles, faults } = nemesis.disk(machine);
   const isSet = hasOpenedFiles && nemesis.diskFaults(machine, { ...faults, ...settings });
   return () => isSet && nemesis.diskFaults(machine, {});
+}
+
+/**
+ * Returns a limit that only a growing number of open files reaches. A program may keep many open by design, and
+ * may rely on Linux's default soft limit of 1,024 (RLIMIT_NOFILE in getrlimit(2)).
+ */
+function openFilesLimit(nemesis: Nemesis, machine: number): number {
+  return Math.min(1024, Math.max(64, nemesis.disk(machine).openFilesPeak + 8));
 }
 
 function serviceDisruption(own: RandomFault): Disruption {
@@ -423,7 +431,7 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'openFiles',
     appliesTo: (nemesis, machine) => nemesis.disk(machine).hasOpenedFiles,
-    start: (nemesis, victim) => changeFileCalls(nemesis, victim, { openFilesMax: 64 }),
+    start: (nemesis, victim) => changeFileCalls(nemesis, victim, { openFilesMax: openFilesLimit(nemesis, victim) }),
   },
   {
     family: 'clock',

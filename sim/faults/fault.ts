@@ -343,6 +343,8 @@ export interface DiskView {
   readonly hasLied: boolean;
   /** Whether a program has ever opened a file on this disk. Slow reads and `openFilesMax` affect no others. */
   readonly hasOpenedFiles: boolean;
+  /** The most descriptors that one process has had open at once, including the three standard ones. */
+  readonly openFilesPeak: number;
   /** Whether the disk has writes that a power loss could lose. */
   hasUnsynced(): boolean;
   /** Returns the files that have durable contents, sorted by path. */

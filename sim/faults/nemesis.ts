@@ -101,6 +101,8 @@ export interface NemesisHost extends Pick<
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
   readonly record: readonly ScheduledFault[];
+  /** The faults that were injected at an I/O boundary, and take effect when the current turn ends. */
+  readonly deferred: readonly AnyAction[];
   /** The kinds of boundary that the services define. */
   readonly serviceBoundaryKinds: readonly string[];
   /** Returns the machines with this host name. */
@@ -283,7 +285,9 @@ export class Nemesis implements VerbHost {
 
   /** Whether `restart` would start a process: one that is down, or that is handling SIGTERM. */
   canStart(member: MachineRef, process?: string): boolean {
-    return this.target(member, process).canStart;
+    const number = this.machine(member);
+    const stops = (action: AnyAction): boolean => action.kind === 'stop' && Reflect.get(action, 'member') === number;
+    return this.target(member, process).canStart || this.host.deferred.some(stops);
   }
 
   /** Returns the names of the machine's supervised processes, by which a fault can target one of them. */

@@ -69,6 +69,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly record: ScheduledFault[] = [];
   /** See `RunInfo.faultDescriptions`. */
   readonly descriptions = new Map<string, string>();
+  readonly deferred: AnyAction[] = [];
   readonly faults = new FaultRegistry();
   readonly groups = new Map<string, GroupView>();
   readonly randomFaults: RandomFault[] = [];
@@ -244,8 +245,16 @@ export class FaultInjector implements FaultWorld, NemesisHost {
         action,
         rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)),
       );
-    if (boundary === null || rules.waitsForTurn !== true) apply();
-    else world.boundaries.afterTurn(() => rules.permits?.(context, action) === false || apply());
+    // A restart must not overtake the SIGTERM before it.
+    const followsStop = action.kind === 'restart' && this.deferred.some(({ kind }) => kind === 'stop');
+    if (boundary === null || (rules.waitsForTurn !== true && !followsStop)) apply();
+    else {
+      this.deferred.push(action);
+      world.boundaries.afterTurn(() => {
+        this.deferred.shift();
+        if (rules.permits?.(context, action) !== false) apply();
+      });
+    }
     return true;
   }
 

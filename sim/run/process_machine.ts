@@ -367,7 +367,7 @@ class Unit implements ProcessTarget {
     if (program === this.installed) return;
     this.installed = program;
     // A process that a fault keeps down gets the new version when it restarts.
-    if (!this.isUp && !this.isFinished) return;
+    if (this.isTerminating || (!this.isUp && !this.isFinished)) return;
     if (this.isUp) this.terminate(cause);
     this.scheduleBoot();
   }

@@ -8,6 +8,7 @@
  *
  * A run is deterministic, so it equals the run without faults up to its fault. Each run confirms that its
  * fault landed at the intended boundary. The search covers one seed's order of events, and one fault per run.
+ * The upgrades of `versions` are part of the scenario, so every run has them.
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
@@ -16,7 +17,9 @@ import { type NemesisOptions, targetsOf } from '../faults/default_nemesis.ts';
 import type { FaultAction, ScheduledFault } from '../faults/schedule.ts';
 import { type FaultTrigger, triggerAt } from '../faults/trigger.ts';
 import { type InconclusiveReason, inconclusiveReasons } from '../run/earned_pass.ts';
+import { reloaderOf, setReloader } from '../run/reload.ts';
 import { openRun, type RunRequest, runScenario } from '../run/run.ts';
+import type { AnyService } from '../run/service.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
@@ -92,12 +95,14 @@ export class CrashPointSearch {
   runs = 0;
   private readonly request: RunRequest;
   private readonly downNs: number;
+  private readonly rollout: readonly ScheduledFault[];
   private readonly list: readonly CrashPoint[];
 
   /** Does the run without faults. Throws UsageError for an unknown machine or too many points. */
   constructor(request: RunRequest, options: CrashPointOptions) {
     const { faults = ['kill', 'crash', 'tear'], downMs = 100, pointsMax = 1000 } = options;
-    const { baseline, points, machines } = survey(request, options.machines);
+    this.rollout = rolloutOf(request);
+    const { baseline, points, machines } = survey({ ...request, faultSchedule: this.rollout }, options.machines);
     if (baseline.info.verdict.passed && points.length > pointsMax)
       throw new UsageError(
         `${request.scenario.name} has ${points.length} crash points, more than the limit of ${pointsMax}: shorten its duration, name fewer machines, or raise the limit.`,
@@ -108,7 +113,7 @@ export class CrashPointSearch {
     this.faults = [...new Set(faults)];
     this.downNs = downMs * nsPerMs;
     this.list = points;
-    this.record(baseline, []);
+    this.record(baseline, this.rollout);
   }
 
   get points(): number {
@@ -132,12 +137,13 @@ export class CrashPointSearch {
     for (const name of faults) {
       if (name === 'tear' && !hasUnsynced && faults.includes('crash')) continue;
       const [actions, repair] = actionsOf(name, trigger.machine, endpoints);
-      const faultSchedule = [
+      const faultSchedule: ScheduledFault[] = [
+        ...this.rollout,
         ...actions.map((action) => ({ atNs, ...action, trigger })),
         { atNs: atNs + this.downNs, ...repair },
-      ];
+      ].sort((a, b) => a.atNs - b.atNs);
       const file = runScenario({ ...request, faultSchedule });
-      const [landed] = file.info.faultSchedule;
+      const landed = file.info.faultSchedule.find((each) => each.trigger !== undefined);
       if (landed?.atNs !== atNs || JSON.stringify(landed.trigger) !== JSON.stringify(trigger))
         throw new UsageError(
           `${request.scenario.name} is not deterministic: a second run did not reach crash point ${this.pointsTried + 1}. Does the scenario keep state in a variable outside its programs?`,
@@ -153,7 +159,7 @@ export class CrashPointSearch {
     const { activity, verdict } = file.info;
     if (activity !== undefined) this.activities.push(activity);
     if (verdict.passed) return;
-    const faults = faultSchedule.slice(0, 1);
+    const faults = faultSchedule.filter(({ trigger }) => trigger !== undefined).slice(0, 1);
     const group = this.failures.find((each) => reasonOf(each.file) === reasonOf(file));
     if (group === undefined)
       this.failures.push({ file, request: { ...this.request, faultSchedule }, faults });
@@ -161,12 +167,24 @@ export class CrashPointSearch {
   }
 }
 
-/** Runs the scenario without faults, and lists the crash points of its fault phase. */
+/** Returns the upgrades that the scenario's `versions` make by themselves in a run without other faults. */
+function rolloutOf({ faultSchedule: _, ...request }: RunRequest): ScheduledFault[] {
+  const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
+    kind === 'versions' || Object.values(parts).some(hasVersions);
+  if (!Object.values(request.scenario.machines).some(hasVersions)) return [];
+  const nemesis = { faults: [] };
+  const scenario = { ...request.scenario, nemesis };
+  const reload = reloaderOf(request.scenario);
+  if (reload !== undefined) setReloader(scenario, () => ({ ...reload(), nemesis }));
+  return runScenario({ ...request, scenario }).info.faultSchedule.filter(({ kind }) => kind === 'upgrade');
+}
+
+/** Runs the request, and lists the crash points of its fault phase. */
 function survey(
   request: RunRequest,
   names: readonly string[] | undefined,
 ): { baseline: RunFile; points: CrashPoint[]; machines: string[] } {
-  const run = openRun({ ...request, faultSchedule: [] });
+  const run = openRun(request);
   const { world, injector, services } = run;
   const { nemesis: given } = request.scenario;
   const options: NemesisOptions =
@@ -174,6 +192,8 @@ function survey(
   const points: CrashPoint[] = [];
   try {
     const nemesis = injector.createNemesis(services[0]?.name ?? '', 'crash points');
+    // Check the names here, because `targetsOf` would blame `nemesis.machines`.
+    nemesis.machines(names);
     const targets = targetsOf(nemesis, options).generic;
     const machines = targets.filter((each) => injector.machine(each).isInterruptible);
     const other = targets.find((each) => !machines.includes(each));

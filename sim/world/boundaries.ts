@@ -122,6 +122,12 @@ export class Boundaries {
     this.current = { ...boundary, site, ordinal };
     try {
       for (const listener of this.listeners) listener(this.current);
+    } catch (error) {
+      // The error is a fault script's. Thrown from here, it would reach the program, which would catch it or
+      // be blamed for it.
+      this.afterTurn(() => {
+        throw error;
+      });
     } finally {
       this.current = null;
     }

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { UsageError } from '../../sim/base/input.ts';
 import type { BoundaryFilter, Nemesis } from '../../sim/faults/nemesis.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
@@ -186,4 +187,34 @@ it('a triggered fault survives the removal of the faults that had shifted the ru
     messageId: 'fault/triggered',
     fields: { trigger: { messageId: 'trigger/truncate', fields: { machine: 'app', target: 'state' } } },
   });
+});
+
+describe.each(systems)('a script that resumes inside a turn of a %s program', (_, machines, path) => {
+  it('aborts the run with its own error, which the program cannot catch', () => {
+    function* misspelled(nemesis: Nemesis): Script {
+      yield* nemesis.untilBoundary({ machine: 'app', kind: 'write' });
+      nemesis.kill('ap');
+    }
+    expect(() => play(machines, misspelled, path)).toThrow(UsageError);
+  });
+
+  it('can restart the process right after its SIGTERM', () => {
+    function* restarting(nemesis: Nemesis): Script {
+      yield* nemesis.untilLog('done');
+      nemesis.stop('app');
+      nemesis.restart('app');
+    }
+    const { faults, logs } = play(machines, restarting, path);
+    expect(faults.map(({ kind }) => kind)).toEqual(['stop', 'restart']);
+    expect(logs.filter((text) => text === 'done').length).toBeGreaterThan(1);
+  });
+});
+
+it('keeps every line of one write to stdout if a kill lands at the first', () => {
+  const app = node(fileURLToPath(new URL('testdata/lines.cjs', import.meta.url)));
+  const { logs } = play({ app }, function* (nemesis) {
+    yield* nemesis.untilLog('a');
+    nemesis.kill('app');
+  });
+  expect(logs).toEqual(['a', 'b', 'c']);
 });

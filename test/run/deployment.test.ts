@@ -192,6 +192,17 @@ describe('versions()', () => {
     expect(starts).toEqual(['v1@0', 'v2@5']);
   });
 
+  it('a process that is being stopped stays down too', () => {
+    const { starts } = simulate({
+      machines: { store: store({ rollout: 'script' }) },
+      nemesis: steps(
+        (nemesis) => (nemesis.stop('store'), nemesis.upgrade('store', 'v2')),
+        (nemesis) => nemesis.restart('store'),
+      ),
+    });
+    expect(starts).toEqual(['v1@0', 'v2@3']);
+  });
+
   it('inside processes(), it leaves the other processes running', () => {
     const { starts } = simulate({ machines: { app: processes({ db: program('db'), store: store({}) }) } });
     expect(namesOf(starts)).toBe('db v1 v2');

@@ -10,6 +10,7 @@ import {
   replay,
   scenario,
   tryCrashPoints,
+  versions,
 } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/api/sim_test.ts';
 
@@ -61,6 +62,22 @@ it('finds the one point inside writeFileSync at which a kill empties the file', 
   const { failures } = tryCrashPoints(saving('in-place'), { faults: ['kill'] });
   expect(failures).toMatchObject([{ faults: [{ kind: 'kill', trigger: { kind: 'truncate' } }] }]);
   expect(failures[0]?.run.violations[0]?.id).toBe('process/no-failure');
+});
+
+it('covers the later versions of a rolling upgrade', () => {
+  const migrating = ({ disk, log }: Machine): object => {
+    if (disk.read('lock') !== null) log('stuck');
+    disk.write('lock', 'x');
+    disk.remove('lock');
+    return {};
+  };
+  const app = versions({ v1: callback(() => ({}), { count: 1 }), v2: callback(migrating, { count: 1 }) });
+  const { failures } = tryCrashPoints(
+    { machines: { app }, durationMs: 1000, check: ({ logs }) => none(logs('stuck')) },
+    { faults: ['kill'] },
+  );
+  expect(failures).toMatchObject([{ faults: [{ kind: 'kill', trigger: { kind: 'write' } }] }]);
+  expect(failures.map(({ run }) => replay(run).differences)).toEqual([[]]);
 });
 
 it('passes an atomic save', () => {

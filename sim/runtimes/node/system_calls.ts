@@ -174,16 +174,23 @@ function fileCalls(process: RemoteProcess) {
 
 function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   const unfinished = new Map<LogLevel, string>();
-  host.onEnd(() => unfinished.forEach((text, level) => text !== '' && log(text, { level })));
+  const logLines = (level: LogLevel, text: string): void => {
+    // A fault may land at any line. The write has happened by then, so the process's end logs the rest.
+    let start = 0;
+    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', start)) {
+      const line = text.slice(start, end);
+      start = end + 1;
+      unfinished.set(level, text.slice(start));
+      log(line, { level });
+    }
+    unfinished.set(level, text.slice(start));
+  };
+  host.onEnd(() => unfinished.forEach((text, level) => text !== '' && logLines(level, text.replace(/(?<!\n)$/, '\n'))));
   return {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
     /** Writes to stdout or stderr, which are logged line by line. */
-    print(level: LogLevel, text: string): void {
-      const lines = `${unfinished.get(level) ?? ''}${text}`.split('\n');
-      unfinished.set(level, lines.pop() ?? '');
-      for (const line of lines) log(line, { level });
-    },
+    print: (level: LogLevel, text: string): void => logLines(level, `${unfinished.get(level) ?? ''}${text}`),
   };
 }
 

@@ -86,6 +86,8 @@ export class VirtualDisk implements Disk {
   hasLied = false;
   /** Whether a process has ever opened a file on this disk through a `FileSystem`. */
   hasOpenedFiles = false;
+  /** The most descriptors that one process has had open at once. */
+  openFilesPeak = 0;
   private readonly host: DiskHost;
   private readonly random: RandomStream;
   private readonly faultStreams: FaultStreams;

@@ -184,6 +184,7 @@ export class FileSystem {
     const descriptor = free < 0 ? this.openFiles.length : free;
     this.disk.hasOpenedFiles = true;
     if (descriptor >= this.disk.faults.openFilesMax) throw new FileError('EMFILE', 'open', path);
+    this.disk.openFilesPeak = Math.max(this.disk.openFilesPeak, descriptor + 1);
     const exclusive = create && options.exclusive === true;
     const follow = !exclusive && options.noFollow !== true;
     if (create) {

@@ -202,6 +202,14 @@ describe('the default nemesis', () => {
     expect(failuresOf(opening('fs.closeSync'), 'openFiles')).toEqual([]);
   });
 
+  it('accepts a program that keeps many files open, up to the default limit of Linux', () => {
+    const keeping = (count: number): string => `
+      for (let i = 0; i < ${count}; i++) fs.openSync('/data');
+      setInterval(() => fs.closeSync(fs.openSync('/data')), 100);`;
+    expect(failuresOf(keeping(200), 'openFiles')).toEqual([]);
+    expect(failuresOf(keeping(1030), 'openFiles')).toContainEqual(expect.stringContaining('EMFILE'));
+  });
+
   it('slows reads down', () => {
     const source = `setInterval(async () => {
       const startMs = Date.now();

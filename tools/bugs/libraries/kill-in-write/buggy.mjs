@@ -2,9 +2,10 @@ import { defineCase, throws } from '../../shared.mjs';
 
 /** A power loss or a full disk also damages the file, and far more easily, so those do not count. */
 export function isExpected(violation, { faultSchedule }) {
-  const kinds = faultSchedule.filter(({ atNs }) => atNs <= violation.atNs).map(({ kind }) => kind);
-  const last = kinds.findLast((kind) => ['kill', 'stop', 'crash'].includes(kind));
-  return throws('SyntaxError')(violation) && last === 'kill' && !kinds.includes('diskFaults');
+  const last = faultSchedule.findLast(
+    ({ kind, atNs }) => atNs <= violation.atNs && ['kill', 'stop', 'crash'].includes(kind),
+  );
+  return throws('SyntaxError')(violation) && last?.kind === 'kill' && last.trigger?.kind === 'truncate';
 }
 
 /** Returns the scenario's fields for a program with this environment. */

@@ -1,0 +1,4 @@
+setTimeout(() => {
+  process.stdout.write('a\nb\nc');
+  console.log('too late');
+}, 100);
