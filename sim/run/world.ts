@@ -49,7 +49,7 @@ export const WorldEvent = {
   boot: 3,
   /** target: machine, payload: a function, deferred while the machine is paused */
   machineTask: 4,
-  /** payload: a function, never deferred */
+  /** a: 1 if it belongs to the nemesis, payload: a function, never deferred */
   task: 5,
 } as const;
 export const ownEvents = 6;
@@ -198,8 +198,6 @@ export class World implements Topology {
   private readonly observers: (() => void)[] = [];
   private readonly bootRandom: RandomStream;
   private isNemesisStopped = false;
-  /** Counts calls of `stopNemesis`. A fault that was scheduled before the last one does nothing. */
-  private faultEpoch = 0;
   /** The functions that cancel the pending calls of `scheduleFaultAtBoundary`. */
   private readonly boundaryWaits = new Set<() => void>();
   private operationCount = 0;
@@ -290,10 +288,7 @@ export class World implements Topology {
    * @internal
    */
   scheduleFault(atNs: number, inject: () => void): void {
-    const epoch = this.faultEpoch;
-    this.scheduler.scheduleFault(atNs, WorldEvent.task, 0, () => {
-      if (epoch === this.faultEpoch) inject();
-    });
+    this.scheduler.scheduleFault(atNs, WorldEvent.task, 1, inject);
   }
 
   /**
@@ -321,6 +316,7 @@ export class World implements Topology {
    * @internal
    */
   startNemesis(script: Script, delayNs = 0): void {
+    if (this.isNemesisStopped) return;
     const { scheduler } = this;
     const runner = new ScriptRunner(script);
     // A replay applies a fault without a trigger before all events of its time. At a boundary, some of those
@@ -337,7 +333,7 @@ export class World implements Topology {
       const cancel = this.scheduleFaultAtBoundary(matches, resume);
       if (timeoutNs < Infinity) this.scheduleFault(timeAfter(timeoutNs), () => cancel() && resume(null));
     };
-    const wake = (): void => proceed(this.isNemesisStopped ? null : runner.wake(scheduler.nowNs));
+    const wake = (): void => proceed(runner.wake(scheduler.nowNs));
     this.scheduleFault(scheduler.nowNs + delayNs, wake);
   }
 
@@ -347,7 +343,8 @@ export class World implements Topology {
    */
   stopNemesis(): void {
     this.isNemesisStopped = true;
-    this.faultEpoch++;
+    // Even an event without effect would end a `run` with a condition earlier than in a replay, which lacks it.
+    this.scheduler.takeOut((kind, _, a) => kind === WorldEvent.task && a === 1);
     for (const cancel of this.boundaryWaits) cancel();
   }
 

@@ -67,6 +67,7 @@ describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
 
   it('has the parts that the nightly workflow runs', () => {
     const parts = testFull(['--help']).stdout.match(/(?<=^ {2})\w+/gm) ?? [];
-    expect(read('.github/workflows/nightly.yml')).toContain(`part: [${parts.join(', ')}]`);
+    const listed = /part:\s+\[([^\]]*)\]/.exec(read('.github/workflows/nightly.yml'))?.[1];
+    expect(listed?.match(/\w+/g)).toEqual(parts);
   });
 });

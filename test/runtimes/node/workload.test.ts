@@ -261,3 +261,19 @@ it('an inline async function is rejected with the fix', () => {
     expect(() => run({ [field]: async () => undefined })).toThrow(/nodeWorkload\('.\/clients.ts'\)/);
   expect(() => runClients('', { *setup() {} })).toThrow(/export `setup` from that module/);
 });
+
+// The stopped nemesis must leave no event behind, because a replay has no nemesis.
+it('a run whose setup outlasts the fault phase replays exactly', () => {
+  const ticking = `${store} setInterval(console.log, 300, 'tick');`;
+  const result = run({
+    machines: { store: node(join(project({ 'store.cjs': ticking }), 'store.cjs')) },
+    nemesis: { faults: [] },
+    durationMs: 1000,
+    recoveryMs: 1000,
+    *setup(client) {
+      yield* client.sleep(2000);
+      yield* client.fetch('http://store/');
+    },
+  });
+  expect(replay(result)).toMatchObject({ digest: result.digest, summary: result.summary });
+});
