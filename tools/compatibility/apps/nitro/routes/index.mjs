@@ -1,1 +1,3 @@
+import { defineEventHandler } from '#imports';
+
 export default defineEventHandler(() => `hello at ${Date.now()}`);
