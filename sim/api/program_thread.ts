@@ -1,14 +1,16 @@
 /**
- * The entry point of the worker thread that runs Node programs. It replaces timers and clocks before loading
- * anything else, so that no module captures the real ones.
+ * The entry point of the worker thread that runs Node programs. It replaces timers, clocks and sockets before
+ * loading anything else, so that no module captures the real ones.
  */
 import { installTurns } from '../runtimes/node/process.ts';
 import { installDates } from '../runtimes/node/determinism/dates.ts';
 import { installTimers } from '../runtimes/node/event_loop.ts';
+import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
 installTurns();
 installTimers();
 installDates(globalThis);
+installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();
 const { serveTurns } = await import('../runtimes/node/thread.ts');

@@ -23,18 +23,19 @@ interface Origin {
 
 /** A chain is dropped at this length, so that a library's endless loop does not retain all its stacks. */
 const depthMax = 60;
-const framesPerOrigin = 8;
-const framesPerCall = 40;
+const framesMax = 40;
 
 const origins = new WeakMap<object, Origin>();
 let users = 0;
+/** The origin of the simulated operation that is completing, which is no resource of Node's. */
+let completing: Origin | undefined;
 
-function originHere(frames: number): Origin {
+function originHere(): Origin {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = frames;
+  Error.stackTraceLimit = framesMax;
   const error = new Error();
   Error.stackTraceLimit = stackTraceLimit;
-  const parent = origins.get(executionAsyncResource());
+  const parent = completing ?? origins.get(executionAsyncResource());
   return parent === undefined || parent.depth >= depthMax
     ? { error, parent: undefined, depth: 0 }
     : { error, parent, depth: parent.depth + 1 };
@@ -44,7 +45,7 @@ const hook = createHook({
   init(_id, type, _trigger, resource) {
     // A longer-lived resource, such as a session, serves many callers, and its creator is only the first.
     if (type === 'PROMISE' || type === 'TickObject' || type === 'Microtask')
-      origins.set(resource, originHere(framesPerOrigin));
+      origins.set(resource, originHere());
   },
 });
 
@@ -52,6 +53,21 @@ const hook = createHook({
 export function trackCallSites(): () => void {
   if (users++ === 0) hook.enable();
   return () => void (--users === 0 && hook.disable());
+}
+
+/** Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller. */
+export function keepOrigin<Args extends unknown[]>(
+  work: (...args: Args) => unknown,
+): (...args: Args) => void {
+  const origin = originHere();
+  return (...args) => {
+    completing = origin;
+    try {
+      work(...args);
+    } finally {
+      completing = undefined;
+    }
+  };
 }
 
 /** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */
@@ -64,7 +80,7 @@ export function withCallSite(call: NamedCall, stackOf: (error: Error) => string)
 
 /** Returns the stack frame of the user's code on whose behalf the current code runs, if there is one. */
 function findCallSite(stackOf: (error: Error) => string): string | undefined {
-  for (let origin: Origin | undefined = originHere(framesPerCall); origin; origin = origin.parent) {
+  for (let origin: Origin | undefined = originHere(); origin; origin = origin.parent) {
     if (origin.frame === undefined)
       origin.frame =
         userFrames(stackOf(origin.error)).find((frame) => !frame.includes('node_modules')) ?? null;
