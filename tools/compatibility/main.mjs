@@ -10,7 +10,7 @@ import { fail, install, root } from '../setup.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 install(here);
-const { node, run } = await import('detcd');
+const { node, replay, run } = await import('detcd');
 const { satisfies } = await import('semver');
 const { groups } = await import('./cases.mjs');
 const { formatDocument } = await import('./document.mjs');
@@ -66,8 +66,7 @@ function test(each) {
     .map((name) => manifestOf(name).engines?.node ?? '*')
     .find((wanted) => !satisfies(process.version, wanted));
   if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
-  const scenario = scenarioOf(each);
-  const first = run(scenario);
+  const first = run(scenarioOf(each));
   if (!first.passed) {
     const { violations, checks } = first;
     first.save(join(root, 'runs/compatibility', each.packages[0]));
@@ -79,8 +78,9 @@ function test(each) {
       reason: (cause ?? checks.find(({ status }) => status === 'unknown').detail).message,
     };
   }
-  if (run(scenario).digest !== first.digest)
-    return { outcome: 'fails', reason: 'two runs of one seed differ' };
+  const { differences } = replay(first);
+  for (const line of differences) print(`  ${line}`);
+  if (differences.length > 0) return { outcome: 'fails', reason: 'the replay differs from the run' };
   return { outcome: 'works' };
 }
 
