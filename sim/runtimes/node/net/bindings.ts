@@ -53,8 +53,11 @@ export function installNetwork(): void {
     setUnrefTimeout: (callback: () => void, delayMs: number) => startTimer(callback, delayMs).unref(),
   });
   // The `date` header, which Node would cache for the whole thread.
+  const utcDate = (): string => new Date(currentOrNone()?.wallMs ?? 0).toUTCString();
   Object.assign(requireInternal('internal/http') as object, {
-    utcDate: () => new Date(currentOrNone()?.wallMs ?? 0).toUTCString(),
+    utcDate,
+    // Node 24 uses this one.
+    utcDateHeader: () => `Date: ${utcDate()}\r\n`,
   });
   installHttpParsers();
   // `net` would load these on first use, during whichever process happens to run.
