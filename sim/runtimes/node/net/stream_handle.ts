@@ -20,6 +20,9 @@ export interface Request {
   oncomplete?: ((status: number, ...results: unknown[]) => void) | undefined;
 }
 
+/** An error number, 0, or the request that was created for a pending write. */
+type WriteResult = number | Request;
+
 /** The parts of Node's native JSStream that are used here. */
 export interface NativeStream {
   /** Receives what is read, unless native code has taken over. It finds the length in `streamBaseState`. */
@@ -31,13 +34,13 @@ export interface NativeStream {
   useUserBuffer(buffer: Uint8Array): void;
   readStart(): number;
   readStop(): number;
-  writeBuffer(request: Request, bytes: Uint8Array): number;
+  writeBuffer(request: Request | null, bytes: Uint8Array): WriteResult;
   shutdown(request: Request): number;
 }
 
 /** Node passes the results of reads and writes in the shared array `streamBaseState`. */
 export const streamBinding = internalBinding('stream_wrap') as Readonly<
-  Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync', number> &
+  Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync' | 'kLastWriteErr', number> &
     Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & { streamBaseState: Int32Array }
 >;
 
@@ -151,16 +154,20 @@ export abstract class StreamHandle extends JSStream {
     return this.sendEnd(this.completionOf(request));
   }
 
-  override writeBuffer(request: Request, bytes: Uint8Array): number {
-    const { streamBaseState, kBytesWritten, kLastWriteWasAsync } = streamBinding;
+  /** Node 24 passes no request. It expects a new one in return if the write has not finished yet. */
+  override writeBuffer(given: Request | null, bytes: Uint8Array): WriteResult {
+    const { streamBaseState, kBytesWritten, kLastWriteWasAsync, kLastWriteErr, WriteWrap } = streamBinding;
+    const request = given ?? Object.assign(new WriteWrap(), { writeStatus: null });
     const status = this.write(bytes, this.completionOf(request));
     streamBaseState[kBytesWritten] = bytes.length;
     streamBaseState[kLastWriteWasAsync] = Number(status === null);
-    return status ?? 0;
+    if (given !== null || status !== null) return status ?? 0;
+    streamBaseState[kLastWriteErr] = 0;
+    return request;
   }
 
   /** Unless `areBuffers`, each chunk is followed by its encoding. */
-  writev(request: Request, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): number {
+  writev(request: Request | null, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): WriteResult {
     const buffers = chunks.flatMap((chunk, i) => {
       if (!areBuffers && i % 2 === 1) return [];
       return [typeof chunk === 'string' ? Buffer.from(chunk, chunks[i + 1] as BufferEncoding) : chunk];
@@ -168,19 +175,19 @@ export abstract class StreamHandle extends JSStream {
     return this.writeBuffer(request, Buffer.concat(buffers));
   }
 
-  writeUtf8String(request: Request, text: string): number {
+  writeUtf8String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text));
   }
 
-  writeLatin1String(request: Request, text: string): number {
+  writeLatin1String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text, 'latin1'));
   }
 
-  writeAsciiString(request: Request, text: string): number {
+  writeAsciiString(request: Request | null, text: string): WriteResult {
     return this.writeLatin1String(request, text);
   }
 
-  writeUcs2String(request: Request, text: string): number {
+  writeUcs2String(request: Request | null, text: string): WriteResult {
     return this.writeBuffer(request, Buffer.from(text, 'utf16le'));
   }
 
