@@ -40,7 +40,10 @@ export interface NativeStream {
 
 /** Node passes the results of reads and writes in the shared array `streamBaseState`. */
 export const streamBinding = internalBinding('stream_wrap') as Readonly<
-  Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync' | 'kLastWriteErr', number> &
+  Record<
+    'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync' | 'kLastWriteErr',
+    number
+  > &
     Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & { streamBaseState: Int32Array }
 >;
 
@@ -167,7 +170,11 @@ export abstract class StreamHandle extends JSStream {
   }
 
   /** Unless `areBuffers`, each chunk is followed by its encoding. */
-  writev(request: Request | null, chunks: readonly (string | Uint8Array)[], areBuffers: boolean): WriteResult {
+  writev(
+    request: Request | null,
+    chunks: readonly (string | Uint8Array)[],
+    areBuffers: boolean,
+  ): WriteResult {
     const buffers = chunks.flatMap((chunk, i) => {
       if (!areBuffers && i % 2 === 1) return [];
       return [typeof chunk === 'string' ? Buffer.from(chunk, chunks[i + 1] as BufferEncoding) : chunk];

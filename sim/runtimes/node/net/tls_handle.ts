@@ -250,7 +250,9 @@ export class TlsHandle extends StreamHandle {
     const request = bytes === null ? new ShutdownWrap() : new WriteWrap();
     request.oncomplete = (status) => this.onTransmitted(status);
     const status =
-      bytes === null ? this.transport.shutdown(request) : (this.transport.writeBuffer(request, bytes) as number);
+      bytes === null
+        ? this.transport.shutdown(request)
+        : (this.transport.writeBuffer(request, bytes) as number);
     if (status !== 0 || (bytes !== null && streamBaseState[kLastWriteWasAsync] === 0)) return status;
     this.inProgress = onComplete;
     return null;
