@@ -43,9 +43,9 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
     machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
     primary: 'app',
     nemesis: { faults: [] },
-    durationMs: 1000,
+    durationMs: 8000,
     // Agents export in batches, after several seconds.
-    recoveryMs: 7000,
+    recoveryMs: 2000,
     *setup(client) {
       yield* client.sleep(2000);
       client.note('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));

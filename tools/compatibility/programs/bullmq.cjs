@@ -4,8 +4,8 @@ const { serve } = require('./serve.cjs');
 
 const connection = { host: 'redis-1' };
 const queue = new Queue('greetings', { connection });
-const worker = new Worker('greetings', async () => 'hello', { connection });
 serve(async () => {
-  const [[, result]] = await Promise.all([once(worker, 'completed'), queue.add('greet', {})]);
+  await queue.add('greet', {});
+  const [, result] = await once(new Worker('greetings', async () => 'hello', { connection }), 'completed');
   return result;
 });
