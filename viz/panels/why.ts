@@ -12,7 +12,7 @@ import { describeTraceEvent } from '../model/describe_event.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
-import { jump, section } from './parts.ts';
+import { jump, section } from '../drawing/parts.ts';
 
 interface Cause {
   readonly event: number;
@@ -47,6 +47,7 @@ export function whyPanel(session: Session): HTMLElement {
     const at = causes.findIndex(({ event }) => event === session.selected);
     place.hidden = causes.length < 2 || (session.selected >= 0 && at < 0);
     place.querySelectorAll('button').forEach((each, number) => (each.ariaCurrent = String(number === at)));
+    place.querySelector('[aria-current=true]')?.scrollIntoView({ block: 'nearest' });
   };
   session.onChange(follow);
   follow('violation');

@@ -10,7 +10,7 @@ import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from '../internals.ts';
-import { childProgram } from '../modules.ts';
+import { childProgram } from '../loader/program.ts';
 import { errno } from '../net/addresses.ts';
 import { TcpHandle } from '../net/socket_handles.ts';
 import {
@@ -68,7 +68,9 @@ function parseCommandLine(words: readonly string[]): {
   const execArgv = words.slice(0, at);
   const flag = execArgv.findIndex((word) => /^(?:-e|-p|-pe|--eval|--print)$/.test(word));
   const text = flag < 0 ? undefined : execArgv[flag + 1];
-  const source = /^--?p/.test(execArgv[flag] ?? '') ? `console.log(eval(${JSON.stringify(text)}))` : text;
+  const source = /^--?p/.test(execArgv[flag] ?? '')
+    ? `require('node:console').log(eval(${JSON.stringify(text)}))`
+    : text;
   return { execArgv, source, rest: words.slice(words[at] === '--' ? at + 1 : at) };
 }
 
@@ -80,7 +82,15 @@ class ProcessHandle implements ActiveHandle {
   private readonly process = current();
   private isRunning = false;
 
-  spawn({ file, args, cwd = '', envPairs = [], stdio }: SpawnOptions): number {
+  /** Node 24 passes the options one by one. */
+  spawn(given: SpawnOptions | string, ...others: unknown[]): number {
+    const [args, cwd, envPairs, stdio] = others;
+    return this.start(
+      typeof given === 'string' ? ({ file: given, args, cwd, envPairs, stdio } as SpawnOptions) : given,
+    );
+  }
+
+  private start({ file, args, cwd, envPairs = [], stdio }: SpawnOptions): number {
     const { process } = this;
     const { execArgv, source, rest } = parseCommandLine(args.slice(1));
     const folder = posix.resolve(cwd ?? '');
@@ -199,6 +209,10 @@ class SharedPort {
     reply(this.status, { sharedPort: this.address.port }, null);
   }
 
+  has({ id }: { readonly id: number }): boolean {
+    return this.workers.has(id);
+  }
+
   /** Returns whether that was the last worker. */
   remove({ id }: { readonly id: number }): boolean {
     return this.workers.delete(id) && this.workers.size === 0;
@@ -231,7 +245,11 @@ function load(process: NodeProcess, id: string): unknown {
       process: process.api,
       modules: (name) => load(process, name),
       bindings: {
-        process_wrap: { Process: ProcessHandle },
+        process_wrap: {
+          ...(internalBinding('process_wrap') as object),
+          Process: ProcessHandle,
+          getEnvPairs: () => Object.entries(process.api.env ?? {}).map((pair) => pair.join('=')),
+        },
         pipe_wrap: { ...(internalBinding('pipe_wrap') as object), Pipe: ChildPipe },
         spawn_sync: { spawn: spawnSync },
       },

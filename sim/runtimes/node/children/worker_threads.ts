@@ -10,7 +10,7 @@ import real from 'node:worker_threads';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { requireInternal } from '../internals.ts';
-import { childProgram } from '../modules.ts';
+import { childProgram } from '../loader/program.ts';
 import {
   type ActiveHandle,
   current,
