@@ -431,7 +431,8 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'openFiles',
     appliesTo: (nemesis, machine) => nemesis.disk(machine).hasOpenedFiles,
-    start: (nemesis, victim) => changeFileCalls(nemesis, victim, { openFilesMax: openFilesLimit(nemesis, victim) }),
+    start: (nemesis, victim) =>
+      changeFileCalls(nemesis, victim, { openFilesMax: openFilesLimit(nemesis, victim) }),
   },
   {
     family: 'clock',

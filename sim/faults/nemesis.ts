@@ -286,7 +286,8 @@ export class Nemesis implements VerbHost {
   /** Whether `restart` would start a process: one that is down, or that is handling SIGTERM. */
   canStart(member: MachineRef, process?: string): boolean {
     const number = this.machine(member);
-    const stops = (action: AnyAction): boolean => action.kind === 'stop' && Reflect.get(action, 'member') === number;
+    const stops = (action: AnyAction): boolean =>
+      action.kind === 'stop' && Reflect.get(action, 'member') === number;
     return this.target(member, process).canStart || this.host.deferred.some(stops);
   }
 

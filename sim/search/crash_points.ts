@@ -102,7 +102,10 @@ export class CrashPointSearch {
   constructor(request: RunRequest, options: CrashPointOptions) {
     const { faults = ['kill', 'crash', 'tear'], downMs = 100, pointsMax = 1000 } = options;
     this.rollout = rolloutOf(request);
-    const { baseline, points, machines } = survey({ ...request, faultSchedule: this.rollout }, options.machines);
+    const { baseline, points, machines } = survey(
+      { ...request, faultSchedule: this.rollout },
+      options.machines,
+    );
     if (baseline.info.verdict.passed && points.length > pointsMax)
       throw new UsageError(
         `${request.scenario.name} has ${points.length} crash points, more than the limit of ${pointsMax}: shorten its duration, name fewer machines, or raise the limit.`,

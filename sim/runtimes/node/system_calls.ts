@@ -185,7 +185,9 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
     }
     unfinished.set(level, text.slice(start));
   };
-  host.onEnd(() => unfinished.forEach((text, level) => text !== '' && logLines(level, text.replace(/(?<!\n)$/, '\n'))));
+  host.onEnd(() =>
+    unfinished.forEach((text, level) => text !== '' && logLines(level, text.replace(/(?<!\n)$/, '\n'))),
+  );
   return {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
