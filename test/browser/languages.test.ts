@@ -5,6 +5,8 @@ import { axeViolations } from './axe.ts';
 import { describePage } from './viewer_fixture.ts';
 import { ignoredTranslations } from '../viz/translated.ts';
 
+/** The page runs the scenario, and replays it for the explanation. */
+const runMs = 180_000;
 const still = { reducedMotion: 'reduce' } as const;
 const isCatalogue = (address: string): boolean => /messages|translator/.test(address);
 const languageOf = (page: Page): Promise<string> => page.evaluate('document.documentElement.lang');
@@ -19,13 +21,13 @@ async function expectChinese(page: Page, selector: string): Promise<void> {
 }
 
 describePage("the viewer's language", (stage) => {
-  it('defaults to the browser’s, and the switch keeps the run and is remembered', async () => {
+  it('defaults to the browser’s, and the switch keeps the run and is remembered', { timeout: 2 * runMs }, async () => {
     const { page, errors, requests } = await stage.browser.open('about:blank', still);
     await page.addInitScript(
       `Object.defineProperty(navigator, 'languages', { value: ['de', 'zh-CN', 'en'] })`,
     );
     await page.goto(`${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`);
-    await page.waitForSelector('.why .jump');
+    await page.waitForSelector('.why .jump', { timeout: runMs });
     expect(await languageOf(page)).toBe('zh-Hans');
     expect(await page.locator('.violation-text p').textContent()).toMatch(
       /^history\/linearizability: get\(\w+\) .* 就已返回/,

@@ -184,6 +184,9 @@ describePage('the report of a failing run', (stage) => {
   it('shows what a plain assert has read', { timeout: runsMs }, async () => {
     const page = await open('./plain-assert.ts');
     expect((await text(page, '.step.failing.is-log')).match(/taken/g)?.length).toBeGreaterThanOrEqual(4);
+    await page.getByRole('link', { name: 'Full timeline' }).click();
+    await page.getByRole('button', { name: 'Show it', exact: true }).click();
+    expect(await text(page, '.event-description')).toContain('taken');
   });
 
   it('shows the lines around an uncaught error', { timeout: runsMs }, async () => {

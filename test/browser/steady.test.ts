@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import { describePage } from './viewer_fixture.ts';
 
+/** The page runs the scenario, and replays it for the explanation. */
+const runMs = 180_000;
+
 describePage('layout stability', (stage) => {
   it('a live run updates its statistics, wraps long values, and confirms a reload after a change', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on`);
@@ -29,12 +32,12 @@ describePage('layout stability', (stage) => {
     await page.close();
   });
 
-  it('a failing run opens with its causes, which stay visible while the user steps through them', async () => {
+  it('a failing run opens with its causes, which stay visible while the user steps through them', { timeout: 2 * runMs }, async () => {
     const { page, errors } = await stage.browser.open(
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
-    await causes.filter({ hasText: 'is elected leader of term 8' }).click();
+    await causes.filter({ hasText: 'is elected leader of term 8' }).click({ timeout: runMs });
     expect((await causes.allTextContents()).join('\n')).toMatch(
       /partition n2 .*n3: is elected leader of term 8.*n2: still leads term 7/s,
     );

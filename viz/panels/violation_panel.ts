@@ -2,6 +2,7 @@
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
+import { evidenceOf } from '../model/evidence.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
@@ -91,7 +92,7 @@ export function showViolation(session: Session, at: number): void {
     .filter((operation) => operation !== undefined);
   const [illegal] = concerned;
   if (illegal === undefined) {
-    const evidence = violation.evidence.filter((event) => event >= 0 && event < model.trace.length);
+    const evidence = evidenceOf(model, violation).filter((event) => event >= 0 && event < model.trace.length);
     const timesNs = evidence.map((event) => model.trace.timesNs[event] as number);
     const [fromNs, toNs] =
       evidence.length === 0

@@ -9,6 +9,7 @@ import { h } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { SessionChange, Session } from '../drawing/session.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
+import { explanationOf } from '../model/evidence.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
@@ -56,10 +57,8 @@ export function whyPanel(session: Session): HTMLElement {
 
 /** Returns the events that explain a violation, in time order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
-  const { explanation } = model.info;
-  const isExplained =
-    explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs;
-  const causes = isExplained
+  const explanation = explanationOf(model, violation);
+  const causes = explanation
     ? explanation.steps.map((step) => ({
         event: step.events[0] ?? -1,
         description: describeStep(explanation, step),
