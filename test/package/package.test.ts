@@ -95,7 +95,10 @@ simTest('an invoice is charged once', {
     etcd: etcd({ members: 3 }),
     worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
   },
+  durationMs: 5000,
+  recoveryMs: 3000,
   seeds: 200,
+  shrinkAttempts: 10,
   check: ({ logs }) => unique(logs('charged'), 'invoice'),
 });
 `;
@@ -129,7 +132,7 @@ it('the introductory example compiles, finds the double charge and shrinks it', 
   expect(await sh(tsc, folder)).toEqual({ code: 0, output: '' });
   const { code, output } = await sh('npx vitest run', folder);
   expect(output).toMatch(
-    /scenario\/check \(invoice\.test\.ts:10\): invoice \d+ occurred twice[^]*shrunk to \d+ of \d+ faults?[^]*report\.html/,
+    /scenario\/check \(invoice\.test\.ts:13\): invoice \d+ occurred twice[^]*shrunk to \d+ of \d+ faults?[^]*report\.html/,
   );
   expect(code).toBe(1);
 });
