@@ -3,13 +3,15 @@
  * loading anything else, so that no module captures the real ones.
  */
 import { installTurns } from '../runtimes/node/process.ts';
-import { installDates } from '../runtimes/node/determinism/dates.ts';
+import { installDates, installLocale, installReadlineClock } from '../runtimes/node/determinism/dates.ts';
 import { installTimers } from '../runtimes/node/event_loop.ts';
 import { installNetwork } from '../runtimes/node/net/bindings.ts';
 
 installTurns();
 installTimers();
 installDates(globalThis);
+installLocale(globalThis);
+installReadlineClock();
 installNetwork();
 const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
 useProjectPaths();

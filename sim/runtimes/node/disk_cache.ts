@@ -11,6 +11,7 @@ import thread from 'node:process';
 import { threadId } from 'node:worker_threads';
 
 const entryAgeMsMax = 30 * 24 * 3_600_000;
+const bytesMax = 256 * 2 ** 20;
 const folder = findFolder(thread.env);
 const temporarySuffix = `.${thread.pid}-${threadId}`;
 
@@ -54,14 +55,25 @@ export function cachedOnDisk<Result>(
     writeFileSync(file + temporarySuffix, JSON.stringify(result));
     renameSync(file + temporarySuffix, file);
     // One write in 256 cleans up.
-    if (name.startsWith('00')) removeOldEntries(folder, statSync(file).mtimeMs);
+    if (name.startsWith('00')) pruneCache(folder, statSync(file).mtimeMs);
   } catch {
     // The disk is read-only or full, or another process is cleaning up.
   }
   return result;
 }
 
-function removeOldEntries(parent: string, nowMs: number): void {
-  for (const name of readdirSync(parent).filter((each) => /^[\da-f]{64}(?:\.\d+-\d+)?$/.test(each)))
-    if (nowMs - statSync(join(parent, name)).mtimeMs > entryAgeMsMax) rmSync(join(parent, name));
+/** Deletes the entries in a directory that are too old, and then the oldest until the rest fit in `keptBytesMax`. */
+export function pruneCache(parent: string, nowMs: number, keptBytesMax = bytesMax): void {
+  const entries = readdirSync(parent)
+    .filter((name) => /^[\da-f]{64}(?:\.\d+-\d+)?$/.test(name))
+    .flatMap((name) => {
+      // Another process may have renamed or deleted it.
+      const stats = statSync(join(parent, name), { throwIfNoEntry: false });
+      return stats === undefined ? [] : [{ name, size: stats.size, writtenMs: stats.mtimeMs }];
+    });
+  let bytes = 0;
+  for (const { name, size, writtenMs } of entries.sort((a, b) => b.writtenMs - a.writtenMs)) {
+    bytes += size;
+    if (bytes > keptBytesMax || nowMs - writtenMs > entryAgeMsMax) rmSync(join(parent, name), { force: true });
+  }
 }

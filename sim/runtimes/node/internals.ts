@@ -34,6 +34,8 @@ export interface BuiltinEnvironment {
   /** Replacements for native bindings, by name. */
   readonly bindings?: Readonly<Record<string, unknown>>;
   readonly process?: object;
+  /** Replacements for Node's private copies of the language's functions, such as `DateNow`. */
+  readonly primordials?: object;
   /** The object to use as `module`. Pass one to make the exports available to an import cycle. */
   readonly module?: { exports: object };
 }
@@ -44,7 +46,7 @@ const compiled = new Map<string, ReturnType<typeof compileFunction>>();
 
 /** Evaluates one of Node's own JavaScript modules again, and returns the new instance's exports. */
 export function instantiateBuiltin(id: string, environment: BuiltinEnvironment = {}): unknown {
-  const { modules, bindings, process = thread, module = { exports: {} } } = environment;
+  const { modules, bindings, primordials, process = thread, module = { exports: {} } } = environment;
   let run = compiled.get(id);
   if (run === undefined) {
     compiled.set(id, (run = compileFunction(natives[id] as string, parameters, { filename: `node:${id}` })));
@@ -55,7 +57,9 @@ export function instantiateBuiltin(id: string, environment: BuiltinEnvironment =
     module,
     process,
     (name: string) => bindings?.[name] ?? internalBinding(name),
-    testBinding.primordials,
+    primordials === undefined
+? testBinding.primordials
+: Object.create(testBinding.primordials, Object.getOwnPropertyDescriptors(primordials)),
   );
   return module.exports;
 }

@@ -14,6 +14,7 @@
  * properties configurable, so that they can be undone.
  */
 import { types } from 'node:util';
+import { runInNewContext } from 'node:vm';
 import { msg } from '../../base/message.ts';
 import { privateGlobals } from './globals.ts';
 import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProcess } from './process.ts';
@@ -162,9 +163,8 @@ export function restoreSharedObjects(): void {
 }
 
 /**
- * Runs the runtime's own work, such as a compiler or the first load of a built-in module, as if no process
- * existed. It sees no patches and draws none of a process's random numbers, so it may be skipped in a later
- * run. What it changes in shared objects is permanent.
+ * Runs the runtime's own work, such as a compiler, as if no process existed. It sees no patches and draws none
+ * of a process's random numbers, so it may be skipped in a later run.
  */
 export function outsideProcesses<Result>(work: () => Result): Result {
   const overlay = active;
@@ -173,13 +173,23 @@ export function outsideProcesses<Result>(work: () => Result): Result {
   try {
     return withoutProcess(work);
   } finally {
-    for (const each of watched.values())
-      if (each.isRedefined || !each.original.matches(each.object))
-        Object.assign(each, { original: new Snapshot(each.object), isRedefined: false });
     withoutProcess(() => overlay?.enter());
     if (overlay !== null) overlay.hasLoadedCode = hasLoadedCode;
     active = overlay;
   }
+}
+
+/** Runs the first load of one of Node's modules. What that changes in shared objects is permanent. */
+function loadPermanently<Result>(load: () => Result): Result {
+  return outsideProcesses(() => {
+    // A change that no process's comparison has found must still be undone when the run ends.
+    const unchanged = [...watched.values()].filter(({ object, original }) => original.matches(object));
+    const result = load();
+    for (const each of unchanged)
+      if (each.isRedefined || !each.original.matches(each.object))
+        Object.assign(each, { original: new Snapshot(each.object), isRedefined: false });
+    return result;
+  });
 }
 
 /** Applies `toggle` whenever this process runs, from its next turn on. Returns a function that removes it. */
@@ -287,7 +297,7 @@ export function reach(process: NodeProcess, name: string, load: () => readonly u
   if (!groups.has(name))
     groups.set(
       name,
-      outsideProcesses(() => watchFrom(load())),
+      loadPermanently(() => watchFrom(load())),
     );
   roots.add(name);
   for (const each of groups.get(name) ?? []) reached.add(each);
@@ -316,6 +326,14 @@ export function reachLanguageCore(process: NodeProcess): void {
     const constructors = [Object, Function, Array, String, Number, Boolean, RegExp, Promise, Error, Buffer];
     return [globalThis, ...constructors, ...samples.map((each) => getPrototypeOf(each))];
   });
+  // A computed name or an instance leads to the rest of the language. Comparing it at every switch would be too
+  // slow, so it is only restored when the run ends.
+  if (groups.has('intrinsics')) return;
+  const load = (): unknown[] =>
+    (runInNewContext('Object.getOwnPropertyNames(this)') as string[])
+      .filter((name) => !privateGlobals.has(name))
+      .map((name) => Reflect.get(globalThis, name));
+  groups.set('intrinsics', loadPermanently(() => watchFrom(load())));
 }
 
 // --- Keeping changes reversible

@@ -14,6 +14,7 @@ import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './tasks.ts';
+import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {
@@ -304,13 +305,19 @@ function addWarnings(process: NodeProcess): void {
   });
 }
 
+/** Copies an object without calling its getters. */
+function copyOf(original: object): object {
+  return Object.defineProperties({}, Object.getOwnPropertyDescriptors(original));
+}
+
 /** Fills in the object that a program sees as `process`. `program` is the entry module's simulated path. */
 export function populateProcessApi(process: NodeProcess, { program, args, env }: ProgramOptions): void {
   const { api, spec } = process;
   const { child } = spec;
   // A child has only the variables that its parent passes.
   const variables = child === undefined ? { HOSTNAME: process.name, HOME: '/home', ...env } : { ...env };
-  const { version, versions, release, features, config } = thread;
+  const { version, config } = thread;
+  const [versions, release, features] = [thread.versions, thread.release, thread.features].map(copyOf);
   // Each process has its own prototype, which programs may change.
   const { process: constructor } = { process: class extends EventEmitter {} };
   Object.setPrototypeOf(api, constructor.prototype);
@@ -362,6 +369,7 @@ function jsonOf(fields: object | undefined): string | undefined {
 
 /** Creates a process's `console`. Use it through `process.own`. */
 export function consoleOf(process: NodeProcess): object {
+  reach(process, 'Console', () => [Console]);
   const line =
     (level: LogLevel) =>
     (...args: unknown[]): void => {
@@ -393,4 +401,13 @@ export function installProcessObject(): void {
       api?.emitWarning?.(warning);
   };
   Object.assign(thread, { emitWarning });
+  // They also read variables there, such as FORCE_COLOR and NODE_TLS_REJECT_UNAUTHORIZED. The host's must not
+  // affect a run.
+  const hostEnv = thread.env;
+  Object.defineProperty(thread, 'env', {
+    get() {
+      const process = currentOrNone();
+      return process === null ? hostEnv : (process.api.env ?? {});
+    },
+  });
 }

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { stripVTControlCharacters } from 'node:util';
 import { expect, it } from 'vitest';
 import { differenceLines } from '../../../sim/api/run_files.ts';
 import { simulated } from './project.ts';
@@ -36,6 +37,11 @@ it('memory, ids, measurements and new contexts are the same in every run of a se
     `require('async_hooks').executionAsyncId()`,
     `URL.createObjectURL(new Blob([]))`,
     `performance.nodeTiming.duration`,
+    `require('vm').runInNewContext('Date.now()', { String })`,
+    `require('vm').compileFunction('return [Date.now(), Math.random()]', [], { parsingContext: require('vm').createContext() })()`,
+    `Object.getPrototypeOf(crypto).randomUUID.call(crypto)`,
+    `new (require('buffer').File)([], 'a').lastModified`,
+    `((all) => (all.recordDelta(), all.recordDelta(), all.max))(require('perf_hooks').createHistogram())`,
     `performance.measure('m', { start: 0 }).duration`,
     `require('vm').runInNewContext('[Date.now(), +new Date(), Math.random()]')`,
   ];
@@ -44,6 +50,24 @@ it('memory, ids, measurements and new contexts are the same in every run of a se
   };
   const [first, repeated] = [simulated(files), simulated(files)];
   expect([first.violations, first.lines]).toEqual([[], repeated.lines]);
+});
+
+it('Node’s modules use the machine’s clock and environment, as in real Node', () => {
+  const program = `const [os, util, { PassThrough }] = ['os', 'util', 'stream'].map((name) => require(name));
+    console.log(os.homedir(), os.tmpdir(), \`\${os.platform}\`.length > 20, require('sys') === util);
+    console.log(util.debuglog('mine').enabled, util.debuglog('other').enabled);
+    console.log(require('tty').WriteStream.prototype.getColorDepth());
+    try { require('crypto').randomFillSync(Buffer.from('abcd'), 0, 16) } catch (error) { console.log(error.code) }
+    process.on('warning', ({ code }) => code === 'MINE' && console.log('deprecated'));
+    util.deprecate(() => {}, 'old', 'MINE')();
+    const input = new PassThrough();
+    require('readline').createInterface({ input }).on('line', (line) => console.log(JSON.stringify(line)));
+    input.write('a\\r');
+    setTimeout(() => input.end('\\nb\\n'), 500);`;
+  const env = { HOME: '/data', TMPDIR: '/data/tmp/', NODE_DEBUG: 'mine', FORCE_COLOR: '2', NODE_NO_WARNINGS: '1' };
+  const { lines } = simulated({ 'a.js': program }, (node) => ({ machines: { a: node('a.js', { env }) } }));
+  const real = execFileSync(process.execPath, ['--eval', program], { encoding: 'utf8', env });
+  expect(lines).toEqual(stripVTControlCharacters(real).trimEnd().split('\n'));
 });
 
 it('a PerformanceObserver receives measures in virtual time', () => {

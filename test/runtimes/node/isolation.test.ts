@@ -46,6 +46,9 @@ const changes: Readonly<Record<string, readonly [change: string, isMine: string]
     `((list) => (channel.publish(list), list.join()))([]) === String(me)`,
   ],
   'performance mark': [`performance.mark('m')`, `performance.getEntriesByName('m').length === 1`],
+  'process.versions': ['process.versions.mine = me', 'process.versions.mine === me'],
+  Console: ['console.Console.mine = me', 'console.Console.mine === me'],
+  Worker: [`require('worker_threads').Worker.mine = me`, `require('worker_threads').Worker.mine === me`],
   domain: [`require('domain')`, 'events.usingDomains'],
 };
 
@@ -80,6 +83,12 @@ it('freezing a built-in object has no effect on later runs', () => {
   const { info } = simulated({ 'a.js': 'Object.freeze(Array.prototype)' });
   expect(info.warnings).toMatchObject([{ messageId: 'node/lock-ignored' }]);
   expect(simulated({ 'a.js': 'console.log(Object.isFrozen(Array.prototype))' }).lines).toEqual(['false']);
+});
+
+it('a change to a class that the program never names ends with the run', () => {
+  const program = `try { null.x } catch (error) { const all = Object.getPrototypeOf(error); console.log(all.runs = (all.runs ?? 0) + 1) }
+    require('string_decoder'); import('data:text/javascript,' + Math.random())`;
+  expect([1, 2].flatMap(() => simulated({ 'a.js': program }).lines)).toEqual(['1', '1']);
 });
 
 it('no way of loading `fs` reaches the real disk', () => {

@@ -10,6 +10,7 @@ import real from 'node:worker_threads';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
 import { requireInternal } from '../internals.ts';
+import { reach } from '../isolation.ts';
 import { childProgram } from '../loader/program.ts';
 import {
   type ActiveHandle,
@@ -220,6 +221,7 @@ function reportErrorsToParent(process: NodeProcess): void {
 
 function createModule(process: NodeProcess): object {
   const { members, environmentData } = process.own(threadOf);
+  reach(process, 'worker classes', () => [Worker, MessageChannel, MessagePort, BroadcastChannel]);
   const unsupported = ['moveMessagePortToContext', 'postMessageToThread'].filter((name) => name in real);
   const refuseLocks = notSimulatedStub('worker_threads.locks');
   return {

@@ -7,11 +7,11 @@
  * - GC is unobservable: weak references never clear, and finalizers never run.
  * - `os` and `v8` report fixed values.
  *
- * Dates, `performance`, Buffers and OpenSSL's randomness each have a module in this folder.
+ * Dates, `performance`, Buffers, `util` and OpenSSL's randomness each have a module in this folder.
  */
+import buffers from 'node:buffer';
 import crypto from 'node:crypto';
 import os from 'node:os';
-import { parseArgs } from 'node:util';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
@@ -19,8 +19,9 @@ import { type Callback, current, currentOrNone, awaitRealWork, replace, markActi
 import { overrideBuiltin } from '../builtins.ts';
 import { installBuffers } from './buffers.ts';
 import { installSeededCrypto } from './crypto.ts';
-import { currentLocale, installDates } from './dates.ts';
+import { currentLocale, installDates, installLocale } from './dates.ts';
 import { installPerformance } from './performance.ts';
+import { installUtil } from './util.ts';
 import { requireInternal } from '../internals.ts';
 import { addressOf } from '../../../world/dns.ts';
 
@@ -76,7 +77,10 @@ function installRandom(): void {
   Math.random = fraction;
   for (const name of ['randomBytes', 'pseudoRandomBytes'])
     replace(crypto, name, () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
-  for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, () => syncOrCallback(fill));
+  // The real functions check the arguments. A range beyond a pooled Buffer would overwrite its neighbours.
+  const { randomFillSync } = crypto;
+  const checkedFill = (...args: Parameters<typeof fill<Uint8Array>>) => (randomFillSync(...args), fill(...args));
+  for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, () => syncOrCallback(checkedFill));
   replace(crypto, 'randomInt', (real) =>
     syncOrCallback((...range: [number] | [number, number]) => {
       // Call the real function only to validate the arguments.
@@ -85,11 +89,12 @@ function installRandom(): void {
       return low + Math.floor(fraction() * (high - low));
     }),
   );
-  for (const holder of [crypto, crypto.webcrypto]) replace(holder, 'randomUUID', () => uuid);
-  replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
+  const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
+  for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => uuid);
+  replace(webCrypto, 'getRandomValues', (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)));
   for (const name of ['prng', 'rng'])
     if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
-  overrideBuiltin('crypto', () => ({ getRandomValues: (target: ArrayBufferView) => fill(target) }));
+  overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto) }));
   // `URL.createObjectURL` calls this one.
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
 }
@@ -97,25 +102,28 @@ function installRandom(): void {
 /** Gives a `vm` context the simulated clock and randomness before its first script runs. */
 function installContexts(): void {
   const [prepared, findGlobal] = [new WeakSet(), new vm.Script('this')];
-  replace(
-    vm.Script.prototype,
-    'runInContext',
-    (run) =>
-      function (this: vm.Script, sandbox: object, options: unknown) {
-        if (!prepared.has(sandbox)) {
-          const global = run.call(findGlobal, sandbox) as typeof globalThis;
-          prepared.add(sandbox);
-          const isGiven = (name: string): boolean => sandbox !== global && name in sandbox;
-          if (!isGiven('Math')) global.Math.random = fraction;
-          if (!['Date', 'Intl', 'String', 'Number', 'BigInt'].some(isGiven)) {
-            installDates(global);
-            // Node copies an assignment to a global into the sandbox.
-            if (sandbox !== global) Reflect.deleteProperty(sandbox, 'Date');
-          }
-        }
-        return run.call(this, sandbox, options);
-      },
-  );
+  const run = Reflect.get(vm.Script.prototype, 'runInContext') as Callback;
+  const prepare = (sandbox: object): void => {
+    if (prepared.has(sandbox)) return;
+    const global = run.call(findGlobal, sandbox) as typeof globalThis;
+    prepared.add(sandbox);
+    const isGiven = (name: string): boolean => sandbox !== global && name in sandbox;
+    if (!isGiven('Math')) global.Math.random = fraction;
+    if (!['Date', 'Intl', 'String', 'Number', 'BigInt'].some(isGiven)) installLocale(global);
+    if (isGiven('Date')) return;
+    installDates(global);
+    // Node copies an assignment to a global into the sandbox.
+    if (sandbox !== global) Reflect.deleteProperty(sandbox, 'Date');
+  };
+  replace(vm.Script.prototype, 'runInContext', () => function (this: vm.Script, sandbox: object, options: unknown) {
+    prepare(sandbox);
+    return run.call(this, sandbox, options);
+  });
+  replace(vm, 'compileFunction', (compile) => (code: string, names: unknown, options?: vm.CompileFunctionOptions) => {
+    const compiled = compile(code, names, options);
+    if (options?.parsingContext !== undefined) prepare(options.parsingContext);
+    return compiled;
+  });
 }
 
 function installThreadPool(): void {
@@ -182,6 +190,8 @@ interface WebAssemblyApi {
   readonly Instance: new (module: object, imports: object) => object;
   compile(source: ArrayBuffer): Promise<object>;
   instantiate(source: ArrayBuffer, imports: object): Promise<object>;
+  compileStreaming(response: Response | Promise<Response>): Promise<object>;
+  instantiateStreaming(response: Response | Promise<Response>, imports: object): Promise<object>;
 }
 
 /**
@@ -201,6 +211,10 @@ function installWebAssembly(): void {
     const module = await wasm.compile(source);
     return { module, instance: new wasm.Instance(module, imports) };
   };
+  // Node's own accept only the `Response` of its own copy of undici.
+  wasm.compileStreaming = async (response) => wasm.compile(await (await response).arrayBuffer());
+  wasm.instantiateStreaming = async (response, imports) =>
+    wasm.instantiate(await (await response).arrayBuffer(), imports);
 }
 
 class StrongRef {
@@ -235,7 +249,8 @@ function installMachine(): void {
     getHeapSpaceStatistics: () => [],
     getHeapCodeStatistics: () => code,
   });
-  Object.assign(os, {
+  const variable = (name: string): string | undefined => currentOrNone()?.api.env?.[name];
+  const host = {
     hostname: () => currentOrNone()?.name ?? '',
     uptime: () => current().nowNs / 1e9,
     networkInterfaces: () => ({
@@ -248,15 +263,18 @@ function installMachine(): void {
     loadavg: () => [0, 0, 0],
     totalmem: () => 2 ** 32,
     freemem: () => 2 ** 31,
-    tmpdir: () => '/tmp',
-    homedir: () => '/home',
+    tmpdir: () => (variable('TMPDIR') || variable('TMP') || variable('TEMP') || '/tmp').replace(/(?<=.)\/$/, ''),
+    homedir: () => variable('HOME') ?? '/home',
     platform: () => 'linux',
     type: () => 'Linux',
     release: () => '6.1.0',
     arch: () => 'x64',
     machine: () => 'x86_64',
     version: () => '#1 SMP',
-  });
+  };
+  // Node lets most of these stand for their result, as in `${os.hostname}`.
+  for (const [name, get] of Object.entries(host))
+    replace(os, name, (real) => (Symbol.toPrimitive in real ? Object.assign(get, { [Symbol.toPrimitive]: get }) : get));
   const navigator = {
     hardwareConcurrency: () => 1,
     platform: () => 'linux',
@@ -288,6 +306,7 @@ function stampWithMachinesTime(): void {
         target,
       ),
   });
+  Object.defineProperty(buffers, 'File', { value: File, writable: true });
 }
 
 export function installDeterministicApis(): void {
@@ -298,9 +317,7 @@ export function installDeterministicApis(): void {
   installContexts();
   installBuffers();
   installPerformance();
-  overrideBuiltin('util', ({ api }) => ({
-    parseArgs: (config: object) => parseArgs({ args: api.argv?.slice(2), ...config }),
-  }));
+  installUtil();
   installMachine();
   Object.assign(globalThis, { WeakRef: StrongRef, FinalizationRegistry: NoFinalization });
   replace(

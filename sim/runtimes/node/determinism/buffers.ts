@@ -3,6 +3,7 @@
  * offsets and their neighbours would depend on other processes and earlier runs. Each process gets its own
  * pool instead. Uninitialized memory holds a byte that the seed chooses, so code that assumes zeros fails.
  */
+import buffers from 'node:buffer';
 import { types } from 'node:util';
 import { markAsUntransferable } from 'node:worker_threads';
 import { requireInternal } from '../internals.ts';
@@ -56,6 +57,13 @@ export function installBuffers(): void {
     'allocUnsafeSlow',
     (real) => (size: number) => currentOrNone()?.own(memoryOf).allocate(size) ?? real(size),
   );
+  if ('SlowBuffer' in buffers)
+    replace(buffers, 'SlowBuffer', (real) =>
+      new Proxy(real, {
+        apply: (_, __, [size]) => Buffer.allocUnsafeSlow(size),
+        construct: (_, [size]) => Buffer.allocUnsafeSlow(size),
+      }),
+    );
   replace(Buffer, 'from', (real) => (value: unknown, encodingOrOffset: unknown, length: unknown) => {
     const [buffer, process] = [real(value, encodingOrOffset, length) as Buffer, currentOrNone()];
     const isView = typeof value !== 'string' && types.isAnyArrayBuffer(value);

@@ -5,6 +5,7 @@
  * V8 has one zone and one locale for all threads, and the test runner's must not change. So each method that
  * uses local time is defined through its UTC counterpart, and each use of `Intl` gets explicit arguments.
  */
+import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import { type Callback, currentOrNone, replace } from '../process.ts';
 
 const { DateTimeFormat, getCanonicalLocales } = Intl;
@@ -178,7 +179,8 @@ function adaptArguments(holder: object, name: string, adapt: (...args: unknown[]
   });
 }
 
-function installLocale(global: typeof globalThis): void {
+/** Makes `Intl` and the `toLocale` methods of a realm use the machine's locale and time zone. */
+export function installLocale(global: typeof globalThis): void {
   const dated = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), withZone(options)];
   const localized = (locales: unknown, options: unknown): unknown[] => [withLocale(locales), options];
   for (const name of Object.getOwnPropertyNames(global.Intl))
@@ -207,11 +209,19 @@ function installLocale(global: typeof globalThis): void {
   adaptArguments(formats, 'formatToParts', (date = wallMs()) => [date]);
 }
 
-/** Replaces `Date` and `Intl` in the thread's realm, or in a `vm` context. */
+/**
+ * `readline` joins CR and LF only if they arrive within `crlfDelay`, and keeps its own copy of `Date.now`. Call
+ * this before `readline` loads.
+ */
+export function installReadlineClock(): void {
+  const id = 'internal/readline/interface';
+  Object.assign(requireInternal(id) as object, instantiateBuiltin(id, { primordials: { DateNow: wallMs } }));
+}
+
+/** Replaces `Date` in the thread's realm, or in a `vm` context. */
 export function installDates(global: typeof globalThis): void {
   const Original = global.Date;
   installLocalTime(Original.prototype);
-  installLocale(global);
   Object.assign(Original, { now: wallMs, parse });
   const proxy: DateConstructor = new Proxy(Original, {
     apply: () => format(new RealDate(wallMs()), ['date', 'time']),

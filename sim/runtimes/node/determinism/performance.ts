@@ -7,12 +7,16 @@ import perfHooks from 'node:perf_hooks';
 import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { defineGlobal } from '../globals.ts';
 import { instantiateBuiltin, internalBinding } from '../internals.ts';
-import { currentOrNone, type NodeProcess, replace } from '../process.ts';
+import { reach } from '../isolation.ts';
+import { current, currentOrNone, type NodeProcess, replace } from '../process.ts';
 
 const binding = internalBinding('performance') as Record<'observerCounts' | 'milestones', { length: number }>;
 const noop = (): void => undefined;
 
+const histograms = Object.getPrototypeOf(perfHooks.createHistogram()) as object;
+
 function createPerfHooks(process: NodeProcess): object {
+  reach(process, 'histograms', () => [histograms]);
   const now = (): number => process.uptimeMs;
   const originMs = process.wallMs - Math.floor(now());
   const eventLoopUtilization = (later = { idle: 0 }, earlier?: { idle: number }) => ({
@@ -68,6 +72,12 @@ function createPerfHooks(process: NodeProcess): object {
 /** Gives each process its own `performance`. */
 export function installPerformance(): void {
   defineBuiltin('perf_hooks', createPerfHooks);
+  const previousNs = new WeakMap<object, number>();
+  replace(histograms, 'recordDelta', () => function (this: perfHooks.RecordableHistogram) {
+    const { nowNs } = current();
+    if (previousNs.has(this)) this.record(Math.max(1, nowNs - (previousNs.get(this) as number)));
+    previousNs.set(this, nowNs);
+  });
   replace(perfHooks.performance, 'now', () => () => currentOrNone()?.uptimeMs ?? 0);
   for (const name of Object.keys(perfHooks).filter(
     (each) => /^performance/i.test(each) && each in globalThis,
