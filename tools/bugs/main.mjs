@@ -56,7 +56,7 @@ function parseOptions() {
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const count = (name, otherwise) => {
       const given = values[name] ?? String(otherwise);
-      if (!/^\d+$/.test(given)) throw new Error(`--${name} ${given}: expected a whole number.`);
+      if (!/^\d+$/.test(given)) throw new Error(`--${name} ${String(given)}: expected a whole number.`);
       return Number(given);
     };
     const pattern = new RegExp(positionals.join('|'));
@@ -89,7 +89,7 @@ function measureBug(scenario, isExpected, { seeds, from, rate, shrink: shrinks }
   const measured = { seedsTried: 0, failingSeeds: [], otherFailures: [] };
   const startSeconds = cpuSeconds();
   let first;
-  for (let seed = from; seed < from + seeds && (rate || first === undefined); seed++) {
+  for (let seed = from; seed < from + seeds; seed++) {
     const result = run(scenario, { seed });
     measured.seedsTried++;
     if (showsBug(result)) {
@@ -97,6 +97,7 @@ function measureBug(scenario, isExpected, { seeds, from, rate, shrink: shrinks }
       measured.seedsToFailure ??= measured.seedsTried;
       measured.cpuSecondsToFailure ??= cpuSeconds() - startSeconds;
       first ??= result;
+      if (!rate) break;
     } else if (result.violations.length > 0) measured.otherFailures.push(failureOf(seed, result));
   }
   if (!shrinks || first === undefined) return measured;
@@ -170,7 +171,7 @@ const falsePositives = results.flatMap((result) => result.falsePositives).length
 if (options.seeds > 0) print(`found ${found} of ${results.length} within ${options.seeds} seeds`);
 if (found === 1 && results.length === 1 && !options.scripted)
   print(
-    `reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${results[0].failingSeeds[0]}`,
+    `reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${String(results[0].failingSeeds[0])}`,
   );
 if (options.twins > 0) print(`${falsePositives} false positives in ${options.twins} seeds of each twin`);
 if (options.out !== undefined) {

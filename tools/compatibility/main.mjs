@@ -55,7 +55,7 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
         return `the response is ${response.status} ${response.body.slice(0, 200)}`;
-      return verify(state) === true || 'it serves the request, but its output is missing';
+      return verify(state) || 'it serves the request, but its output is missing';
     },
   };
 }
