@@ -74,6 +74,7 @@ export function pruneCache(parent: string, nowMs: number, keptBytesMax = bytesMa
   let bytes = 0;
   for (const { name, size, writtenMs } of entries.sort((a, b) => b.writtenMs - a.writtenMs)) {
     bytes += size;
-    if (bytes > keptBytesMax || nowMs - writtenMs > entryAgeMsMax) rmSync(join(parent, name), { force: true });
+    if (bytes > keptBytesMax || nowMs - writtenMs > entryAgeMsMax)
+      rmSync(join(parent, name), { force: true });
   }
 }

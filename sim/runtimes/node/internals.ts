@@ -58,8 +58,8 @@ export function instantiateBuiltin(id: string, environment: BuiltinEnvironment =
     process,
     (name: string) => bindings?.[name] ?? internalBinding(name),
     primordials === undefined
-? testBinding.primordials
-: Object.create(testBinding.primordials, Object.getOwnPropertyDescriptors(primordials)),
+      ? testBinding.primordials
+      : Object.create(testBinding.primordials, Object.getOwnPropertyDescriptors(primordials)),
   );
   return module.exports;
 }

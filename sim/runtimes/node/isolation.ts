@@ -333,7 +333,10 @@ export function reachLanguageCore(process: NodeProcess): void {
     (runInNewContext('Object.getOwnPropertyNames(this)') as string[])
       .filter((name) => !privateGlobals.has(name))
       .map((name) => Reflect.get(globalThis, name));
-  groups.set('intrinsics', loadPermanently(() => watchFrom(load())));
+  groups.set(
+    'intrinsics',
+    loadPermanently(() => watchFrom(load())),
+  );
 }
 
 // --- Keeping changes reversible

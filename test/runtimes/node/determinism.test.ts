@@ -64,7 +64,13 @@ it('Node’s modules use the machine’s clock and environment, as in real Node'
     require('readline').createInterface({ input }).on('line', (line) => console.log(JSON.stringify(line)));
     input.write('a\\r');
     setTimeout(() => input.end('\\nb\\n'), 500);`;
-  const env = { HOME: '/data', TMPDIR: '/data/tmp/', NODE_DEBUG: 'mine', FORCE_COLOR: '2', NODE_NO_WARNINGS: '1' };
+  const env = {
+    HOME: '/data',
+    TMPDIR: '/data/tmp/',
+    NODE_DEBUG: 'mine',
+    FORCE_COLOR: '2',
+    NODE_NO_WARNINGS: '1',
+  };
   const { lines } = simulated({ 'a.js': program }, (node) => ({ machines: { a: node('a.js', { env }) } }));
   const real = execFileSync(process.execPath, ['--eval', program], { encoding: 'utf8', env });
   expect(lines).toEqual(stripVTControlCharacters(real).trimEnd().split('\n'));

@@ -79,8 +79,12 @@ function installRandom(): void {
     replace(crypto, name, () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
   // The real functions check the arguments. A range beyond a pooled Buffer would overwrite its neighbours.
   const { randomFillSync } = crypto;
-  const checkedFill = (...args: Parameters<typeof fill<Uint8Array>>) => (randomFillSync(...args), fill(...args));
-  for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, () => syncOrCallback(checkedFill));
+  const checkedFill = (...args: Parameters<typeof fill<Uint8Array>>) => (
+    randomFillSync(...args),
+    fill(...args)
+  );
+  for (const name of ['randomFill', 'randomFillSync'])
+    replace(crypto, name, () => syncOrCallback(checkedFill));
   replace(crypto, 'randomInt', (real) =>
     syncOrCallback((...range: [number] | [number, number]) => {
       // Call the real function only to validate the arguments.
@@ -91,10 +95,16 @@ function installRandom(): void {
   );
   const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
   for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => uuid);
-  replace(webCrypto, 'getRandomValues', (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)));
+  replace(
+    webCrypto,
+    'getRandomValues',
+    (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)),
+  );
   for (const name of ['prng', 'rng'])
     if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
-  overrideBuiltin('crypto', () => ({ getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto) }));
+  overrideBuiltin('crypto', () => ({
+    getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto),
+  }));
   // `URL.createObjectURL` calls this one.
   replace(requireInternal('internal/crypto/random') as object, 'randomUUID', () => uuid);
 }
@@ -115,15 +125,24 @@ function installContexts(): void {
     // Node copies an assignment to a global into the sandbox.
     if (sandbox !== global) Reflect.deleteProperty(sandbox, 'Date');
   };
-  replace(vm.Script.prototype, 'runInContext', () => function (this: vm.Script, sandbox: object, options: unknown) {
-    prepare(sandbox);
-    return run.call(this, sandbox, options);
-  });
-  replace(vm, 'compileFunction', (compile) => (code: string, names: unknown, options?: vm.CompileFunctionOptions) => {
-    const compiled = compile(code, names, options);
-    if (options?.parsingContext !== undefined) prepare(options.parsingContext);
-    return compiled;
-  });
+  replace(
+    vm.Script.prototype,
+    'runInContext',
+    () =>
+      function (this: vm.Script, sandbox: object, options: unknown) {
+        prepare(sandbox);
+        return run.call(this, sandbox, options);
+      },
+  );
+  replace(
+    vm,
+    'compileFunction',
+    (compile) => (code: string, names: unknown, options?: vm.CompileFunctionOptions) => {
+      const compiled = compile(code, names, options);
+      if (options?.parsingContext !== undefined) prepare(options.parsingContext);
+      return compiled;
+    },
+  );
 }
 
 function installThreadPool(): void {
@@ -263,7 +282,8 @@ function installMachine(): void {
     loadavg: () => [0, 0, 0],
     totalmem: () => 2 ** 32,
     freemem: () => 2 ** 31,
-    tmpdir: () => (variable('TMPDIR') || variable('TMP') || variable('TEMP') || '/tmp').replace(/(?<=.)\/$/, ''),
+    tmpdir: () =>
+      (variable('TMPDIR') || variable('TMP') || variable('TEMP') || '/tmp').replace(/(?<=.)\/$/, ''),
     homedir: () => variable('HOME') ?? '/home',
     platform: () => 'linux',
     type: () => 'Linux',
@@ -274,7 +294,9 @@ function installMachine(): void {
   };
   // Node lets most of these stand for their result, as in `${os.hostname}`.
   for (const [name, get] of Object.entries(host))
-    replace(os, name, (real) => (Symbol.toPrimitive in real ? Object.assign(get, { [Symbol.toPrimitive]: get }) : get));
+    replace(os, name, (real) =>
+      Symbol.toPrimitive in real ? Object.assign(get, { [Symbol.toPrimitive]: get }) : get,
+    );
   const navigator = {
     hardwareConcurrency: () => 1,
     platform: () => 'linux',

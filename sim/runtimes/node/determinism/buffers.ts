@@ -58,11 +58,14 @@ export function installBuffers(): void {
     (real) => (size: number) => currentOrNone()?.own(memoryOf).allocate(size) ?? real(size),
   );
   if ('SlowBuffer' in buffers)
-    replace(buffers, 'SlowBuffer', (real) =>
-      new Proxy(real, {
-        apply: (_, __, [size]) => Buffer.allocUnsafeSlow(size),
-        construct: (_, [size]) => Buffer.allocUnsafeSlow(size),
-      }),
+    replace(
+      buffers,
+      'SlowBuffer',
+      (real) =>
+        new Proxy(real, {
+          apply: (_, __, [size]) => Buffer.allocUnsafeSlow(size),
+          construct: (_, [size]) => Buffer.allocUnsafeSlow(size),
+        }),
     );
   replace(Buffer, 'from', (real) => (value: unknown, encodingOrOffset: unknown, length: unknown) => {
     const [buffer, process] = [real(value, encodingOrOffset, length) as Buffer, currentOrNone()];

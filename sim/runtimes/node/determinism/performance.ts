@@ -73,11 +73,16 @@ function createPerfHooks(process: NodeProcess): object {
 export function installPerformance(): void {
   defineBuiltin('perf_hooks', createPerfHooks);
   const previousNs = new WeakMap<object, number>();
-  replace(histograms, 'recordDelta', () => function (this: perfHooks.RecordableHistogram) {
-    const { nowNs } = current();
-    if (previousNs.has(this)) this.record(Math.max(1, nowNs - (previousNs.get(this) as number)));
-    previousNs.set(this, nowNs);
-  });
+  replace(
+    histograms,
+    'recordDelta',
+    () =>
+      function (this: perfHooks.RecordableHistogram) {
+        const { nowNs } = current();
+        if (previousNs.has(this)) this.record(Math.max(1, nowNs - (previousNs.get(this) as number)));
+        previousNs.set(this, nowNs);
+      },
+  );
   replace(perfHooks.performance, 'now', () => () => currentOrNone()?.uptimeMs ?? 0);
   for (const name of Object.keys(perfHooks).filter(
     (each) => /^performance/i.test(each) && each in globalThis,

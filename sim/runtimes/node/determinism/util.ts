@@ -11,10 +11,9 @@ const internalUtilOf = ({ api }: NodeProcess) =>
   instantiateBuiltin('internal/util', { process: api }) as Record<'deprecate', Callback>;
 
 function debuglogOf({ api }: NodeProcess): Callback {
-  const { debuglog, initializeDebugEnv } = instantiateBuiltin('internal/util/debuglog', { process: api }) as Record<
-    'debuglog' | 'initializeDebugEnv',
-    Callback
-  >;
+  const { debuglog, initializeDebugEnv } = instantiateBuiltin('internal/util/debuglog', {
+    process: api,
+  }) as Record<'debuglog' | 'initializeDebugEnv', Callback>;
   initializeDebugEnv(api.env?.['NODE_DEBUG']);
   return debuglog;
 }
@@ -25,7 +24,9 @@ export function installUtil(): void {
     const debuglog: Callback = (...args) => process.own(debuglogOf)(...args);
     const log = (...args: unknown[]): void => {
       const [, day, month, , time] = new Date().toUTCString().split(' ');
-      (builtinOf(process, 'console') as Console).log(`${Number(day)} ${month} ${time} - ${util.format(...args)}`);
+      (builtinOf(process, 'console') as Console).log(
+        `${Number(day)} ${month} ${time} - ${util.format(...args)}`,
+      );
     };
     return {
       parseArgs: (config: object) => util.parseArgs({ args: process.api.argv?.slice(2), ...config }),
