@@ -171,7 +171,8 @@ export class CrashPointSearch {
 }
 
 /** Returns the upgrades that the scenario's `versions` make by themselves in a run without other faults. */
-function rolloutOf({ faultSchedule: _, ...request }: RunRequest): ScheduledFault[] {
+function rolloutOf(given: RunRequest): ScheduledFault[] {
+  const { faultSchedule: _, ...request } = given;
   const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
     kind === 'versions' || Object.values(parts).some(hasVersions);
   if (!Object.values(request.scenario.machines).some(hasVersions)) return [];
