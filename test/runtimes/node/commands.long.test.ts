@@ -23,13 +23,13 @@ const alone = (program: string) => ({
   'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
 });
 
-it('the documented test fails, is shrunk and writes a timeline', () => {
+it('the documented test fails, is shrunk and writes a report', () => {
   const { stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
     cwd: project(documented),
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*shrunk to \d+ of \d+ faults[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*shrunk to \d+ of \d+ faults?[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
   );
 });
 
