@@ -173,7 +173,11 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
     const occurrence = count(declarationCounts, JSON.stringify([file, name]));
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
-        recordOutcome(runsDirectory, { path: testPath, name: fullName, occurrence }, { ...outcome, summary: textWithoutCredentials(outcome.summary) });
+        recordOutcome(
+          runsDirectory,
+          { path: testPath, name: fullName, occurrence },
+          { ...outcome, summary: textWithoutCredentials(outcome.summary) },
+        );
       record({ status: 'unfinished', summary: 'The test is still running, or its process was stopped.' });
       try {
         if (options.file !== undefined && runner !== 'jest')

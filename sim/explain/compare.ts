@@ -7,7 +7,16 @@
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow, Step } from '../trace/explanation.ts';
-import { abridge, type Action, identityOf, isHit, isHousekeeping, outcomeOf, textOf, withoutNumbers } from './action.ts';
+import {
+  abridge,
+  type Action,
+  identityOf,
+  isHit,
+  isHousekeeping,
+  outcomeOf,
+  textOf,
+  withoutNumbers,
+} from './action.ts';
 import type { RunActions } from './run_actions.ts';
 import type { PlacedStep } from './steps.ts';
 import type { Selection } from './select.ts';

@@ -14,7 +14,14 @@ import { parseLogLine } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/logs.ts';
 import { Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { abridge, type Action, type Capture, isHousekeeping, type LocalAction, localAction } from './action.ts';
+import {
+  abridge,
+  type Action,
+  type Capture,
+  isHousekeeping,
+  type LocalAction,
+  localAction,
+} from './action.ts';
 import { fileActions } from './files.ts';
 import { messagesOf } from './messages.ts';
 

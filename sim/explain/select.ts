@@ -17,7 +17,16 @@ import { type MessageField, msg } from '../base/message.ts';
 import type { StateRead } from '../run/recorder.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
-import { type Action, identityOf, isHit, isHousekeeping, lanesOf, outcomeOf, shapeOf, textOf } from './action.ts';
+import {
+  type Action,
+  identityOf,
+  isHit,
+  isHousekeeping,
+  lanesOf,
+  outcomeOf,
+  shapeOf,
+  textOf,
+} from './action.ts';
 import type { Episode } from './faults.ts';
 import type { RunActions } from './run_actions.ts';
 
@@ -134,7 +143,8 @@ class Selector {
   }
 
   private nominate(action: Action | undefined, score: number): void {
-    if (action === undefined || !this.isInTime(action) || isFirstStart(action) || isHousekeeping(action)) return;
+    if (action === undefined || !this.isInTime(action) || isFirstStart(action) || isHousekeeping(action))
+      return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 

@@ -280,7 +280,10 @@ function decodeResp(client: string, server: string): Exchange[] {
   const subscription = commands.findIndex(({ title }) => /^[ps]?subscribe /i.test(title));
   const paired = subscription < 0 ? commands.length : subscription;
   return [
-    ...inPairs('resp', commands, replies.slice(0, paired)).map((each) => ({ ...each, isSetup: isRespSetup(each) })),
+    ...inPairs('resp', commands, replies.slice(0, paired)).map((each) => ({
+      ...each,
+      isSetup: isRespSetup(each),
+    })),
     ...inPairs('resp', [], replies.slice(paired)),
   ];
 }

@@ -132,7 +132,9 @@ export function redactRun({ info, trace }: RunFile, environments: readonly objec
   const redactor = new Redactor();
   redactor.value(environments);
   const { verdict, explanation, detail, input, activity, warnings } = info;
-  const shown = JSON.parse(JSON.stringify({ verdict, explanation, detail, input, activity, warnings })) as object;
+  const shown = JSON.parse(
+    JSON.stringify({ verdict, explanation, detail, input, activity, warnings }),
+  ) as object;
   const faultTexts = new Set<number>();
   for (let event = 0; event < trace.length; event++)
     if (trace.kinds[event] === Kind.fault) faultTexts.add(trace.arg(event, 0));

@@ -66,8 +66,8 @@ function windowCaption({ fromNs, toNs, label }: FaultWindow): HTMLElement {
   const [from, to] = [formatStepTime(fromNs), formatStepTime(toNs)];
   const range =
     fromNs === toNs
- ? t`Of the times tried, it fails only with the fault at ${from}`
- : t`Fails with the fault at each time tried from ${from} to ${to}`;
+      ? t`Of the times tried, it fails only with the fault at ${from}`
+      : t`Fails with the fault at each time tried from ${from} to ${to}`;
   return h(
     'figcaption',
     { title: translatedMessage(label) },
