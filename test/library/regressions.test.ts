@@ -57,7 +57,8 @@ it('a stored trigger quotes no credential, and still applies', async () => {
     durationMs: 2000,
     machines: { store: callback(({ log, after }) => (after(500, () => log('login password=abc')), {})) },
     *nemesis(nemesis) {
-      nemesis.kill((yield* nemesis.untilLog('login')).machine);
+      yield* nemesis.untilLog('login');
+      nemesis.kill(1);
     },
     check: ({ logs }) => logs('login').length === 1,
   };
