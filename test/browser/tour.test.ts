@@ -6,6 +6,8 @@ import { drawn } from './browser.ts';
 import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
 
+/** The page runs the scenario, and replays it for the explanation. */
+const runMs = 180_000;
 const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
 
 /** Checks that a screenshot exists in docs/. DETCD_UPDATE=1 regenerates it. */
@@ -27,7 +29,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
   const label = async (page: Page, member: string): Promise<string> =>
     (await page.locator('.lane-label', { hasText: member }).innerText()).replaceAll(/\s+/g, ' ');
 
-  it('leads from the start page to the cause of a stale read, and matches the viewer', async () => {
+  it('leads from the start page to the cause of a stale read, and matches the viewer', { timeout: 2 * runMs }, async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.setViewportSize({ width: 1280, height: 800 });
     const panel = page.locator('.inspector');
@@ -36,7 +38,7 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     const linkName = 'A stale read: find out why in three minutes';
     expectQuoted(linkName);
     await page.getByRole('link', { name: linkName }).click();
-    await page.waitForSelector('.verdict.failed');
+    await page.waitForSelector('.verdict.failed', { timeout: runMs });
     expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability/);
     const message = (await page.locator('.violation-text p').innerText()).replace(
       /^history\/linearizability: /,
@@ -96,14 +98,14 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
     await page.close();
   });
 
-  it('has a picture for the README', async () => {
+  it('has a picture for the README', { timeout: 2 * runMs }, async () => {
     // The election that made the tutorial's read stale, zoomed in enough to show every message.
     const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1600, height: 900 });
-    await page.waitForSelector('.verdict.failed');
+    await page.waitForSelector('.verdict.failed', { timeout: runMs });
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
     expect(await page.locator('.event-description').innerText()).toBe('n3 is leader in term 8');
     await picture(page, 'timeline');
