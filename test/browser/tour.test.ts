@@ -14,7 +14,9 @@ const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
 async function picture(page: Page, name: string): Promise<void> {
   await drawn(page);
   const path = `${docs}${name}.png`;
-  if (process.env['DETCD_UPDATE'] === '1') writeFileSync(path, smallPng(await page.screenshot()));
+  // The machine that takes the picture may have no Chinese font.
+  if (process.env['DETCD_UPDATE'] === '1')
+    writeFileSync(path, smallPng(await page.screenshot({ style: '.language { display: none }' })));
   expect(existsSync(path), `${path}: run with DETCD_UPDATE=1 to create it`).toBe(true);
 }
 

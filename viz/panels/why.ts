@@ -18,6 +18,8 @@ import { jump, section } from '../drawing/parts.ts';
 interface Cause {
   readonly event: number;
   readonly description: string;
+  /** The time to list, if it is not the event's: a violation links to its evidence, which is earlier. */
+  readonly listedNs?: number;
 }
 
 /** The most operations or evidence events to list for one violation. */
@@ -33,9 +35,9 @@ export function whyPanel(session: Session): HTMLElement {
   const { model } = session;
   const place = h('div', { class: 'why' });
   let causes: readonly Cause[] = [];
-  const step = ({ event, description }: Cause): HTMLElement => {
+  const step = ({ event, description, listedNs }: Cause): HTMLElement => {
     const atNs = model.trace.timesNs[event] as number;
-    return jump(description, formatVirtualTime(Math.round(atNs / 1e6) * 1e6), () => {
+    return jump(description, formatVirtualTime(Math.round((listedNs ?? atNs) / 1e6) * 1e6), () => {
       session.show(windowAround(atNs, atNs, model.durationNs, aroundNs));
       session.select(event);
     });
@@ -62,6 +64,7 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     ? explanation.steps.map((step) => ({
         event: step.events[0] ?? -1,
         description: describeStep(explanation, step),
+        listedNs: step.atNs,
       }))
     : citedBy(model, violation);
   return causes.filter(({ event }) => event >= 0 && event < model.trace.length);
