@@ -148,7 +148,7 @@ it.each([
   ["Map { 'x-api-key' => 'abc' }", "Map { 'x-api-key' => '[redacted]' }"],
   ["const apiKey: string = 'abc'", "const apiKey: string = '[redacted]'"],
   ['put db/password = abc', 'put db/password = [redacted]'],
-  [`using ${'ghp'}_${'a1'.repeat(9)}`, 'using [redacted]'],
+  [`using ghp_${'a1'.repeat(9)}`, 'using [redacted]'],
   ['aB3+'.repeat(16), '[redacted]'],
   ['ab34'.repeat(16), 'ab34'.repeat(16)],
   ['wrote { token: 33, key: "x" }', 'wrote { token: 33, key: "x" }'],

@@ -151,7 +151,9 @@ function installGlobalAgent(holder: object, Agent: typeof http.Agent): void {
   const slotOf = () => ({ agent: new Agent({ keepAlive: true, scheduling: 'lifo', timeout: 5000 }) });
   Object.defineProperty(holder, 'globalAgent', {
     get: () => currentOrNone()?.own(slotOf).agent ?? original,
-    set: (agent: http.Agent) => void Object.assign(currentOrNone()?.own(slotOf) ?? {}, { agent }),
+    set(agent: http.Agent) {
+      Object.assign(currentOrNone()?.own(slotOf) ?? {}, { agent });
+    },
   });
 }
 

@@ -3,7 +3,7 @@
 // of warnings nor looks for leaked globals.
 'use strict';
 const assert = require('node:assert');
-const { basename } = require('node:path');
+const path = require('node:path');
 const { inspect } = require('node:util');
 
 const expectations = [];
@@ -14,7 +14,7 @@ process.on('exit', (code) => {
     orMore ? calls < expected : calls !== expected,
   );
   for (const { site, calls, expected } of unmet)
-    console.log(`UNMET ${site}: called ${calls} times instead of ${expected}`);
+    process.stdout.write(`UNMET ${site}: called ${calls} times instead of ${expected}\n`);
   if (unmet.length > 0 && code === 0) process.exitCode = 1;
 });
 
@@ -61,7 +61,7 @@ module.exports = {
     expectsWarning = true;
   },
   skip() {
-    console.log('SKIPPED');
+    process.stdout.write('SKIPPED\n');
     process.exit(0);
   },
   printSkipMessage: ignore,
@@ -81,7 +81,7 @@ module.exports = {
   invalidArgTypeHelper(value) {
     try {
       if (typeof value === 'string') Buffer.compare(value, value);
-      else basename(value);
+      else path.basename(value);
     } catch ({ message }) {
       return message.slice(message.indexOf(' Received'));
     }

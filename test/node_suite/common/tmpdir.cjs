@@ -1,7 +1,7 @@
 // Replaces test/common/tmpdir.js of Node's tests. The directory is given by the variable SCRATCH.
 'use strict';
 const { mkdirSync, rmSync } = require('node:fs');
-const { resolve } = require('node:path');
+const paths = require('node:path');
 const { pathToFileURL } = require('node:url');
 
 const path = process.env.SCRATCH;
@@ -12,7 +12,7 @@ module.exports = {
     rmSync(path, { recursive: true, force: true });
     mkdirSync(path);
   },
-  resolve: (...parts) => resolve(path, ...parts),
-  fileURL: (...parts) => pathToFileURL(resolve(path, ...parts)),
+  resolve: (...parts) => paths.resolve(path, ...parts),
+  fileURL: (...parts) => pathToFileURL(paths.resolve(path, ...parts)),
   hasEnoughSpace: () => false,
 };
