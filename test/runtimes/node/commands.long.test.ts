@@ -1,7 +1,7 @@
 /** Node programs as a user runs them: the tutorial's test under vitest, and the built CLI. */
 import { spawn, spawnSync } from 'node:child_process';
 import { on, once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { WebSocket } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
@@ -23,7 +23,7 @@ const alone = (program: string) => ({
   'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
 });
 
-it('the documented test fails, is shrunk and writes a timeline', () => {
+it('the documented test fails, is shrunk and writes a report', () => {
   const { stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
     cwd: project(documented),
     ...limits,
@@ -75,7 +75,9 @@ it('a program that never yields is reported with its line, also in a restarted w
 
 it('nondeterminism is reported with the call that caused it', async () => {
   const folder = project({
-    'a.js': `\nconsole.log(require('crypto').generateKeySync('aes', { length: 128 }).export())`,
+    'a.js': `// The seed does not control keys on this curve.
+      const { privateKey } = require('crypto').generateKeyPairSync('ec', { namedCurve: 'brainpoolP256r1' });
+      console.log(privateKey.export({ type: 'sec1', format: 'der' }));`,
   });
   const run = runSimTest(
     'leak',
@@ -84,7 +86,7 @@ it('nondeterminism is reported with the call that caused it', async () => {
     join(folder, 'a.test.ts'),
   );
   await expect(run).rejects.toThrow(
-    /Nondeterminism detected[^]*recorded .*Buffer[^]*crypto\.generateKeySync \(a\.js:2\)/,
+    /Nondeterminism detected[^]*recorded .*Buffer[^]*a\.js:2: crypto\.generateKeyPair/,
   );
 });
 
@@ -105,6 +107,8 @@ it('a finished run is not retained in memory', () => {
   });
   const args = [
     '--max-old-space-size=100',
+    // V8 runs only full GCs if the young generation might not fit into the old one.
+    '--max-semi-space-size=16',
     bin,
     'swarm',
     'run.mjs',
@@ -145,7 +149,7 @@ it(
       if (method !== 'Debugger.paused') continue;
       expect(
         await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json(),
-      ).toMatchObject({ sources: ['a.ts'] });
+      ).toMatchObject({ sources: [join(realpathSync(folder), 'a.ts')], sourcesContent: [expect.stringContaining('(): void')] });
       break;
     }
     socket.send(JSON.stringify({ id: 2, method: 'Debugger.resume' }));

@@ -114,7 +114,11 @@ function compileTypeScript(source: Source): CompiledModule {
     const inputs = [...transformInputs(), filename, packageType, found, text];
     return [found, cachedOnDisk(inputs, () => translate(source, found))] as const;
   });
-  const payload = (): SourceMapPayload => ({ ...JSON.parse(map), sources: [scriptNameOf(source)] });
+  const payload = (): SourceMapPayload => ({
+    ...JSON.parse(map),
+    sources: [scriptNameOf(source)],
+    sourcesContent: [text],
+  });
   const comment = isDebugging
     ? `\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(payload())).toString('base64')}`
     : '';
