@@ -81,10 +81,26 @@ npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
 /** A script that spends most of its time waiting, so it runs concurrently with the other scripts. */
 export const waitingScript = 'npm run bench:fleet -- 2';
 
+/** The commands of docs/concepts/real-bugs.md. */
+const realBugCommands = Object.entries({
+  'etcd-watch': ' --seeds 200',
+  qos2: ' --seeds 200',
+  'split-utf8': '',
+  'lost-ack': '',
+  'atomic-rename': '',
+}).flatMap(([name, options]): [string, string][] => [
+  [`npm run bench -- bugs ${name}${options}`, 'installs the library, and takes up to minutes'],
+  [`node tools/bugs/libraries/${name}/real.mjs`, 'test/oracle/real_bugs.oracle.test.ts runs it'],
+]);
+
 /** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run build && npm pack': 'installed.ts builds the tarball this way',
   'npm run translations': 'the long suite runs the same file',
+  ...Object.fromEntries(realBugCommands),
+  'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
+  'npm run compatibility': 'tools/test_full.mjs runs it',
+  'npm run node-suite': 'tools/test_full.mjs runs it',
   'npm run site': 'site.test.ts runs it',
   'npm pack': 'installed.ts runs it',
   'npm run fuzz -- large': 'the fuzz tier runs every target',

@@ -9,6 +9,7 @@ import { h } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { SessionChange, Session } from '../drawing/session.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
+import { explanationOf } from '../model/evidence.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { describeStep } from '../report/describe_step.ts';
@@ -17,6 +18,8 @@ import { jump, section } from '../drawing/parts.ts';
 interface Cause {
   readonly event: number;
   readonly description: string;
+  /** The time to list, if it is not the event's: a violation links to its evidence, which is earlier. */
+  readonly listedNs?: number;
 }
 
 /** The most operations or evidence events to list for one violation. */
@@ -32,9 +35,9 @@ export function whyPanel(session: Session): HTMLElement {
   const { model } = session;
   const place = h('div', { class: 'why' });
   let causes: readonly Cause[] = [];
-  const step = ({ event, description }: Cause): HTMLElement => {
+  const step = ({ event, description, listedNs }: Cause): HTMLElement => {
     const atNs = model.trace.timesNs[event] as number;
-    return jump(description, formatVirtualTime(Math.round(atNs / 1e6) * 1e6), () => {
+    return jump(description, formatVirtualTime(Math.round((listedNs ?? atNs) / 1e6) * 1e6), () => {
       session.show(windowAround(atNs, atNs, model.durationNs, aroundNs));
       session.select(event);
     });
@@ -56,13 +59,12 @@ export function whyPanel(session: Session): HTMLElement {
 
 /** Returns the events that explain a violation, in time order. */
 export function causesOf(model: RunModel, violation: Violation): Cause[] {
-  const { explanation } = model.info;
-  const isExplained =
-    explanation?.violation.id === violation.id && explanation.violation.atNs === violation.atNs;
-  const causes = isExplained
+  const explanation = explanationOf(model, violation);
+  const causes = explanation
     ? explanation.steps.map((step) => ({
         event: step.events[0] ?? -1,
         description: describeStep(explanation, step),
+        listedNs: step.atNs,
       }))
     : citedBy(model, violation);
   return causes.filter(({ event }) => event >= 0 && event < model.trace.length);
