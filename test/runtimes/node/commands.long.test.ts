@@ -149,7 +149,10 @@ it(
       if (method !== 'Debugger.paused') continue;
       expect(
         await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json(),
-      ).toMatchObject({ sources: [join(realpathSync(folder), 'a.ts')], sourcesContent: [expect.stringContaining('(): void')] });
+      ).toMatchObject({
+        sources: [join(realpathSync(folder), 'a.ts')],
+        sourcesContent: [expect.stringContaining('(): void')],
+      });
       break;
     }
     socket.send(JSON.stringify({ id: 2, method: 'Debugger.resume' }));
