@@ -71,7 +71,9 @@ describe('detcd swarm', () => {
     ];
     const ran = swarm(...args, '--duration', '8s', '--members', '3');
     expect(ran.code).toBe(1);
-    expect(ran.out).toMatch(/\nFAILED {2}\d of 2 runs failed\n {2}reproduce .*\n {2}results .*\n$/);
+    expect(ran.out).toMatch(
+      /\nFAILED {2}\d of 2 runs failed\n {2}reproduce .*\n {2}results .*\n {2}trace .*\n {2}report .*\n$/,
+    );
     const again = /npx detcd (run power-failure --seed .*)/.exec(ran.out)?.[1] ?? '';
     expect(detcdIn(folder, ...again.split(' '), '--no-out').code).toBe(1);
     const first = swarm(...args, '--stop-on-failure', '--out', 'first', '--duration', '8s');
