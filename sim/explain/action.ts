@@ -9,6 +9,7 @@ import type { Moment, Recorder } from '../run/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { LocalStep, Payload } from '../trace/explanation.ts';
+import type { LockWait, SqlFacts } from '../trace/sql.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SourceLine } from '../trace/violation.ts';
 
@@ -38,6 +39,10 @@ interface ActionBase extends Moment {
   /** Its trace events, the main one first. */
   readonly events: readonly number[];
   readonly source?: SourceLine | undefined;
+  /** Set if it is a SQL statement. */
+  readonly sql?: SqlFacts | undefined;
+  /** Set if it is a database's report that a transaction waits. */
+  readonly lockWait?: LockWait;
 }
 
 /** A call or a one-way message. */

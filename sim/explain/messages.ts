@@ -26,7 +26,7 @@ import {
   type MessageAction,
   momentOf,
 } from './action.ts';
-import { decodeConnection, type Exchange, type WireInput, type WireMessage } from './wire.ts';
+import { decodeConnection, type Exchange, sqlExchanges, type WireInput, type WireMessage } from './wire.ts';
 
 const bodyLengthMax = 2048;
 const headersMax = 50;
@@ -179,9 +179,14 @@ function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
     const byStream = new Map(calls.map((call) => [call.facts.stream, call]));
     const isGrpc = (stream: number): boolean =>
       headerOf(byStream.get(stream)?.facts.requestHeaders, 'content-type')?.includes('grpc') === true;
-    return decodeConnection(inputOf(client), inputOf(server), isGrpc).map((exchange, at) => {
+    const statements = calls.flatMap(({ facts }) => facts.sql ?? []);
+    const exchanges =
+      statements.length > 0
+        ? sqlExchanges(statements, server.writes.at(-1)?.end ?? 0)
+        : decodeConnection(inputOf(client), inputOf(server), isGrpc);
+    return exchanges.map((exchange, at) => {
       const ofStream = exchange.stream === undefined ? undefined : byStream.get(exchange.stream);
-      const call = exchange.protocol === 'http' ? calls[at] : ofStream;
+      const call = exchange.protocol === 'http' || exchange.protocol === 'sql' ? calls[at] : ofStream;
       // A gRPC stream is one call with many exchanges. The call's start and end describe the first.
       const isFirst = call !== undefined && !sent.has(call);
       if (call !== undefined) sent.add(call);
@@ -226,6 +231,10 @@ function describeExchange(
       described(path, requestHeaders, known?.request?.body ?? '', known?.request?.label ?? path.slice(1)),
       described(answer, responseHeaders, known?.response?.body ?? '', answer),
     ];
+  }
+  if (protocol === 'sql') {
+    const [text = '', result = ''] = [request?.title, response?.title];
+    return [described(text, undefined, '', text), described(result, undefined, response?.body ?? '', result)];
   }
   const [ask, answer] = [bodyText(request?.body ?? ''), bodyText(response?.body ?? '')];
   if (protocol === 'http2')
@@ -316,6 +325,7 @@ function messageOf(
     request,
     response,
     failure: wasAnswered ? undefined : failure,
+    sql: call?.facts.sql,
     ...(call !== undefined && call.event >= 0 && { operation: trace.arg(call.event, 0) }),
   };
 }
@@ -424,6 +434,7 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
   const legEvents = legKinds.flatMap((kind) => eventsOfKind(trace, kind));
   const byOperation = groupBy(legEvents, (event) => trace.arg(event, 1));
   const returns = new Map(eventsOfKind(trace, 'return').map((event) => [trace.arg(event, 0), event]));
+  const statements = new Map(recorder.calls.map(({ event, facts }) => [event, facts.sql]));
   return eventsOfKind(trace, 'invoke').flatMap((invoke): Action | [] => {
     if (carried.has(invoke)) return [];
     const [operation, lane] = [trace.arg(invoke, 0), trace.lanes[invoke] as number];
@@ -469,7 +480,9 @@ function operations(capture: Capture, obstacles: Obstacles, carried: ReadonlySet
       const [call, outcome] = [abridge(text, requestLabelMax), abridge(result, responseLabelMax)];
       const label =
         result === '' ? verbatim(call) : msg('explain/outcome', '{call}: {outcome}', { call, outcome });
-      return { kind: 'operation', ...base, events: own, label, isHit: status !== 'ok' };
+      const sql = statements.get(invoke);
+      const statement = sql && { sql, text: sql.text.slice(0, bodyLengthMax) };
+      return { kind: 'operation', ...base, events: own, label, isHit: status !== 'ok', ...statement };
     }
     const isAnswered = status !== 'unknown' && accepted !== undefined;
     const response =

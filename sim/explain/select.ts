@@ -7,6 +7,7 @@
  *     faults        for each fault, what it interrupted, the first message that it hit, and the retry
  *     services      the services' events, above all those that mention an id from a selected action
  *     values        the few other actions that mention a value from the violation
+ *     transactions  the SQL transactions behind the evidence, and their rivals (transactions.ts)
  *     difference    the first action that differs from the passing run
  *
  * The rules know nothing about any program or service. They decide only what is shown: each row states a fact of
@@ -29,6 +30,7 @@ import {
 } from './action.ts';
 import type { Episode } from './faults.ts';
 import type { RunActions } from './run_actions.ts';
+import { isBegin, Transactions } from './transactions.ts';
 
 /** What an explanation shows. */
 export interface Selection {
@@ -67,9 +69,11 @@ const Score = {
   cited: 100,
   given: 95,
   differing: 92,
+  transaction: 88,
   read: 84,
   relatedEvent: 83,
   hit: 80,
+  rival: 76,
   retry: 68,
   value: 64,
   interrupted: 62,
@@ -127,7 +131,7 @@ class Selector {
     for (const action of this.cited) this.addEvidence(action, Score.cited);
     this.addNamedMachines();
     if (this.cited.length === 0) this.addReads();
-    this.addValues();
+    this.addTransactions(this.addValues());
     const episodes = this.rankEpisodes().slice(0, faultsMax);
     if (given.length === 0)
       for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
@@ -287,17 +291,34 @@ class Selector {
       .flatMap((actions) => (actions.length <= mentionsMax ? actions : actions.slice(0, 1)));
   }
 
-  private addValues(): void {
+  /** Returns the actions that it has nominated. */
+  private addValues(): Action[] {
     // Single digits and times turn up everywhere, with different meanings.
     const values = wordsOf(this.input.violation.message).filter(
       (word) => word.length > 1 && !word.includes('.'),
     );
     const names = this.run.capture.info.lanes.map(({ name }) => name);
-    for (const action of this.mentions(
+    const found = this.mentions(
       values.filter((word) => !names.includes(word)),
       this.actions,
-    ))
-      this.nominate(action, Score.value);
+    );
+    for (const action of found) this.nominate(action, Score.value);
+    return found;
+  }
+
+  private addTransactions(mentions: readonly Action[]): void {
+    const reads = this.run.capture.recorder.failedReads.get(this.input.violation.id) ?? [];
+    const queries = reads.flatMap((read) => ('sql' in read ? read.sql : []));
+    const transactions = new Transactions(this.run, this.actions);
+    const { suspects, rivals } = transactions.select([...this.evidence], queries, mentions);
+    const penalty = (action: Action): number => (isBegin(action) ? 2 * stepCost : 0);
+    for (const action of suspects) this.nominate(action, Score.transaction - penalty(action));
+    for (const action of rivals) this.nominate(action, Score.rival - penalty(action));
+    // The transactions tell more about what the property queried than the last lines that it also read.
+    if (queries.length > 0 && this.cited.length === 0 && suspects.length > 0)
+      for (const [action, score] of this.scores)
+        if (!suspects.includes(action) && !rivals.includes(action))
+          this.scores.set(action, Math.min(score, Score.event));
   }
 
   /** Where nothing is cited, as when progress is lacking, it matters what each program did last. */
@@ -394,7 +415,7 @@ class Selector {
     );
     for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
     // What a server confirmed last before it was replaced is what a failover may lose.
-    const takeover = this.actions.find(({ kind, order }) => kind === 'service' && order > episode.event);
+    const takeover = this.actions.find((action) => isServiceEvent(action) && action.order > episode.event);
     const confirmed = this.actions.filter(
       (action) =>
         action.kind === 'message' &&
@@ -421,12 +442,12 @@ class Selector {
     const nominated = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
     const ids = new Set(nominated.flatMap(wordsIn).filter((word) => word.length > 3));
     const startNs = Math.min(...episodes.map(({ atNs }) => atNs));
-    const events = this.actions.filter(({ kind, atNs }) => kind === 'service' && atNs >= startNs);
+    const events = this.actions.filter((action) => isServiceEvent(action) && action.atNs >= startNs);
     const isRelated = (event: Action): boolean => wordsIn(event).some((word) => ids.has(word));
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
     // Without evidence, a property is likely to be about the state that the last events describe.
     if (this.evidence.size === 0)
-      for (const event of this.actions.filter(({ kind }) => kind === 'service').slice(-2))
+      for (const event of this.actions.filter(isServiceEvent).slice(-2))
         this.nominate(event, Score.last);
     // The first changes after a fault are likely to be its doing.
     for (const event of events.slice(0, 2))
@@ -460,6 +481,11 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
     0,
     evidenceMax,
   );
+}
+
+/** A lock wait is routine, and is shown only with its transaction. */
+function isServiceEvent({ kind, lockWait }: Action): boolean {
+  return kind === 'service' && lockWait === undefined;
 }
 
 function isFirstStart(action: Action): boolean {

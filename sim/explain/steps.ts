@@ -9,6 +9,7 @@ import type { SourceLine } from '../trace/violation.ts';
 import { abridge, type Action, type Capture, isSlow, type Leg, type MessageAction } from './action.ts';
 import type { Episode } from './faults.ts';
 import { rowsMax } from './select.ts';
+import { nameTransactions } from './transactions.ts';
 
 /** A step with its place among the trace's events, and the action that it shows. */
 export interface PlacedStep {
@@ -106,16 +107,28 @@ export function layOut(
     return { order: event, step: { kind: 'fault', ...step, ...(endNs !== undefined && { endNs }) } };
   });
   const starts = [...actions.map(({ order }) => order), ...faults.map(({ order }) => order)];
-  const steps = actions.flatMap((action) =>
-    action.kind === 'message' && action.to !== action.lane
-      ? messageSteps(layout, action, starts)
-      : localStep(layout, action),
-  );
+  const waits = actions.filter(({ lockWait }) => lockWait !== undefined).map(({ order }) => order);
+  const names = nameTransactions(actions);
+  const steps = actions.flatMap((action) => {
+    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to wait.
+    const between = action.sql === undefined ? starts : [...waits, ...faults.map(({ order }) => order)];
+    const own =
+      action.kind === 'message' && action.to !== action.lane
+        ? messageSteps(layout, action, between)
+        : [localStep(layout, action)];
+    const name = names.get((action.sql ?? action.lockWait)?.transaction ?? 0);
+    return name === undefined ? own : own.map((placed) => inTransaction(placed, name));
+  });
   const rows = [...steps, ...faults].sort((a, b) => a.order - b.order);
   const lastStart = Math.max(...starts);
   const isShown = ({ isRoutine = false, order }: PlacedStep): boolean =>
     !isRoutine || (rows.length <= rowsMax && order < lastStart);
   return rows.filter(isShown);
+}
+
+function inTransaction({ step, ...placed }: PlacedStep, name: string): PlacedStep {
+  const label = msg('explain/in-transaction', '{name}: {step}', { name, step: step.label });
+  return { ...placed, step: { ...step, label } };
 }
 
 function baseOf({ evidence, excerptOf }: Layout, action: Action) {
@@ -186,7 +199,10 @@ function messageSteps(layout: Layout, action: MessageAction, starts: readonly nu
     const source = response.source && { source: layout.excerptOf(response.source) };
     const step = { ...rest, ...source, ...reply, from: to, to: from, atNs: response.atNs };
     const isRoutine =
-      reply.fate.status === 'delivered' && failure === undefined && !layout.evidence.has(action);
+      reply.fate.status === 'delivered' &&
+      failure === undefined &&
+      action.sql === undefined &&
+      !layout.evidence.has(action);
     steps.push({ order: response.order, action, step, isRoutine });
   }
   if (failure !== undefined && failure.atNs <= endNs) {

@@ -5,12 +5,14 @@
  *     HTTP/1     responses answer requests in order (RFC 9112, section 9.3.2)
  *     HTTP/2     by stream (RFC 9113). A gRPC stream has one message for each length-prefixed record
  *     RESP       Redis's protocol. Replies answer commands in order
+ *     SQL        by the statements that a database's service has traced (see sim/run/sql.ts)
  *     other      each write is a message, and none is paired
  *
  * The input is whatever a program wrote, so every decoder stops at the first thing that it cannot parse.
  */
 import { type ByteString, toText } from '../../core/base/bytes.ts';
 import type { HeaderList } from '../run/recorder.ts';
+import { formatSqlBody, formatSqlResult, type SqlFacts } from '../trace/sql.ts';
 
 /** A message within one direction of a connection. */
 export interface WireMessage {
@@ -28,7 +30,7 @@ export interface WireMessage {
 
 /** A request with its response, or a message that stands alone. */
 export interface Exchange {
-  readonly protocol: 'http' | 'http2' | 'grpc' | 'resp' | 'other';
+  readonly protocol: 'http' | 'http2' | 'grpc' | 'resp' | 'sql' | 'other';
   /** Absent if the server sent a message of its own accord. */
   readonly request?: WireMessage | undefined;
   readonly response?: WireMessage | undefined;
@@ -91,6 +93,30 @@ function inPairs(
     request: requests[i],
     response: responses[i],
   }));
+}
+
+// --- SQL
+
+/** Returns the exchanges of a connection's statements. The server has written `serverBytes` in all. */
+export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: number): Exchange[] {
+  let answered = 0;
+  return statements.map(({ text, request, result, isSetup, ...statement }) => {
+    // The client has not read the rest, so it is not decoded. That it was sent may still explain a retry.
+    const unread = answered < serverBytes ? { start: answered, end: serverBytes } : undefined;
+    const response = statement.response ?? unread;
+    answered = response?.end ?? answered;
+    return {
+      protocol: 'sql',
+      request: request && { ...request, marks: [], title: text, body: '' },
+      response: response && {
+        ...response,
+        marks: [],
+        title: result === undefined ? 'response' : formatSqlResult(result),
+        body: result === undefined ? '' : formatSqlBody(result),
+      },
+      isSetup: isSetup === true && result?.error === undefined,
+    };
+  });
 }
 
 // --- HTTP/1

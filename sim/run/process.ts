@@ -22,6 +22,7 @@ import { CallField, openCall, watched } from '../world/open_call.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { SocketAddress } from '../world/ports.ts';
 import { TcpSockets } from '../world/tcp.ts';
+import type { ConnectionTap } from '../world/tcp_segment.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from './location.ts';
 import { VirtualMachine } from './machine.ts';
@@ -132,6 +133,20 @@ export class ScenarioCodeError extends UsageError {}
 export class ProcessEnded extends Error {
   /** Always `ProcessEnded`. */
   override readonly name = 'ProcessEnded';
+}
+
+/** Creates the observer of a connection from the process `client`, which has the local port `port`. */
+type TapFactory = (client: ProcessHost, port: SocketAddress['port']) => ConnectionTap | undefined;
+
+const connectionTaps = new WeakMap<World, Map<string, TapFactory>>();
+
+/**
+ * Lets a service observe the clients' side of each connection to one of its ports, to trace its protocol.
+ * @internal
+ */
+export function tapConnections(world: World, { machine, port }: SocketAddress, create: TapFactory): void {
+  const taps = connectionTaps.get(world) ?? new Map<string, TapFactory>();
+  connectionTaps.set(world, taps.set(`${machine}:${port}`, create));
 }
 
 /** Arming more timers than this without any virtual time passing counts as an endless loop. */
@@ -271,6 +286,11 @@ export class ProcessHost {
     if (machine.isInterruptible) world.boundaries.pass(boundary);
     else world.boundaries.passAfterTurn(boundary);
     this.checkRunning();
+  }
+
+  /** @internal */
+  onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
+    return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
   }
 
   /** @internal */

@@ -8,6 +8,7 @@
 import { type ByteString, fromBytes } from '../../core/base/bytes.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import { Kind, type statusNames } from '../trace/kinds.ts';
+import type { LockWait, SqlFacts } from '../trace/sql.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { locate } from './location.ts';
@@ -56,6 +57,8 @@ export interface CallFacts {
   readonly stream?: number;
   readonly requestHeaders?: HeaderList;
   readonly responseHeaders?: HeaderList;
+  /** Set if the call is a SQL statement. */
+  readonly sql?: SqlFacts;
   /** How it ended for the caller. */
   readonly outcome?: { readonly status: (typeof statusNames)[number]; readonly text: string };
 }
@@ -72,8 +75,18 @@ export interface RecordedCall extends Moment {
   ended?: Moment;
 }
 
-/** What a property read: the lines of a log topic, or a file. */
-export type StateRead = { readonly topic: string } | { readonly lane: number; readonly path: string };
+/** What a property read: the lines of a log topic, a file, or the result of a SQL query. */
+export type StateRead =
+  | { readonly topic: string }
+  | { readonly lane: number; readonly path: string }
+  | { readonly sql: string };
+
+/** Something that a service reported. */
+interface RecordedServiceEvent extends Moment {
+  readonly lane: number;
+  readonly label: StructuredMessage;
+  readonly lockWait?: LockWait;
+}
 
 /** The machine that something happens on. */
 interface Actor {
@@ -96,7 +109,7 @@ export class Recorder {
   readonly fileWrites = new Map<number, ByteString>();
   readonly streams = new Map<string, ByteStream>();
   readonly calls: RecordedCall[] = [];
-  readonly serviceEvents: (Moment & { readonly lane: number; readonly label: StructuredMessage })[] = [];
+  readonly serviceEvents: RecordedServiceEvent[] = [];
   /** By property id: what its last failing call read. */
   readonly failedReads = new Map<string, readonly StateRead[]>();
   /** What the property that is being evaluated has read so far. */
@@ -168,8 +181,8 @@ export class Recorder {
   }
 
   /** See `World.addServiceEvent`. */
-  addServiceEvent(actor: Actor, label: StructuredMessage): void {
-    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label });
+  addServiceEvent(actor: Actor, label: StructuredMessage, lockWait?: LockWait): void {
+    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, ...(lockWait && { lockWait }) });
   }
 
   /** Returns the direction of a connection in which `from` writes. */

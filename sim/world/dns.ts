@@ -70,6 +70,7 @@ export class Resolver {
   private readonly dns: Dns;
   private readonly random: RandomStream;
   private readonly nowNs: () => number;
+  private readonly pointed = new Map<string, readonly number[]>();
   private readonly streams = new Map<number, RandomStream>();
 
   /** @internal */
@@ -79,11 +80,20 @@ export class Resolver {
     this.nowNs = nowNs;
   }
 
+  /**
+   * From now on, programs that look up `name` get these machines, as when a failover moves a database's
+   * endpoint. The machines that faults and checks mean by the name stay the same.
+   */
+  point(name: string, machines: readonly number[]): void {
+    this.pointed.set(name.toLowerCase(), machines);
+  }
+
   /** Looks up a name for a process on `machine`. Its own name is in /etc/hosts, so no fault affects that. */
   lookUp(machine: number, name: string): Lookup {
     const random = this.streams.get(machine) ?? this.random.fork(`dns/n${machine}`);
     this.streams.set(machine, random);
-    const machines = random.shuffle(this.dns.resolve(name.replace(/\.$/, '')));
+    const bare = name.replace(/\.$/, '');
+    const machines = random.shuffle(this.pointed.get(bare.toLowerCase()) ?? this.dns.resolve(bare));
     const [first] = machines;
     const mode = machines.length === 1 && first === machine ? 'normal' : this.modes.get(machine);
     let delayNs = lookupNs + random.exponential(lookupNs);

@@ -222,6 +222,7 @@ export class TcpSockets {
     const machine = this.owner.machine.number;
     const local = { ...sourceFor(remote, machine, from.port ?? this.tcp.ports.allocate(machine)), ...from };
     const socket = new TcpSocket(this.tcp, this, local, remote);
+    socket.tap = this.owner.onConnect?.(local, remote);
     socket.startHandshake();
     return socket;
   }

@@ -36,6 +36,8 @@ export interface TcpOwner {
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;
+  /** Is called when the process starts to connect, and may return an observer for that connection. */
+  onConnect?(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined;
   /** Observes the bytes that the process writes and reads. */
   onTransfer?(
     local: SocketAddress,
@@ -58,4 +60,12 @@ export type Segmentation = 'normal' | 'split' | 'coalesce';
 export interface TcpPath {
   /** Whether the network drops all its segments. */
   isBlackholed: boolean;
+}
+
+/** Observes what a client does with one connection. The bytes are valid only during the call. */
+export interface ConnectionTap {
+  onWrite(bytes: Uint8Array): void;
+  onRead(bytes: Uint8Array): void;
+  /** The process has closed the socket, or has ended. */
+  onClose(): void;
 }

@@ -14,7 +14,7 @@ import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
 import type { PortTable, SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
+import type { ConnectionTap, Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
 
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
@@ -86,6 +86,8 @@ export class TcpSocket {
    * @internal
    */
   retransmitNs = 0;
+  /** @internal */
+  tap: ConnectionTap | undefined;
   private readonly tcp: Kernels;
   private readonly sockets: OwnedSockets;
   private peer: TcpSocket | null = null;
@@ -188,6 +190,7 @@ export class TcpSocket {
       delayNs = random.between(loopbackNs, 4 * loopbackNs);
     }
     this.sockets.owner.onTransfer?.(local, this.remote, 'read', bytes);
+    this.tap?.onRead(bytes);
     if (peer !== null) peer.onPeerRead(bytes.length);
     if (this.isReadable) this.wake(delayNs);
     return bytes;
@@ -202,8 +205,10 @@ export class TcpSocket {
     const count = Math.min(bytes.length, this.writableBytes);
     this.bufferedBytes += count;
     this.isBlocked = count < bytes.length;
-    if (count > 0)
+    if (count > 0) {
+      this.tap?.onWrite(bytes.subarray(0, count));
       this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
+    }
     for (let at = 0; at < count; at += segmentBytesMax)
       this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
     this.probeWindow();
@@ -237,7 +242,7 @@ export class TcpSocket {
 
   /** @internal */
   release(how: 'close' | 'reset'): void {
-    this.sockets.open.delete(this);
+    if (this.sockets.open.delete(this)) this.tap?.onClose();
     this.isReleased = true;
     this.onReady = null;
     if (this.state === 'established' && (how === 'reset' || this.unread.length > 0)) {

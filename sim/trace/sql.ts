@@ -1,0 +1,67 @@
+/** SQL statements and their results as data, for traces and explanations. Nothing here is specific to a database. */
+
+/** What the database responded to a statement. */
+export interface SqlResult {
+  /** The database's summary, such as `UPDATE 1` or `COMMIT`. */
+  readonly summary: string;
+  /** Absent unless the statement returns rows. */
+  readonly columns?: readonly string[] | undefined;
+  /** The first `sqlRowsMax` rows, as text. */
+  readonly rows: readonly (readonly (string | null)[])[];
+  /** The number of rows that it returned. */
+  readonly rowCount: number;
+  /** Set if it failed. `code` is a SQLSTATE such as `40001`, or the database's own name for the error. */
+  readonly error?: SqlError | undefined;
+}
+
+/** Why a statement failed. */
+export interface SqlError {
+  readonly code: string;
+  readonly message: string;
+  readonly detail?: string | undefined;
+}
+
+/** The offsets of a message within one direction of a TCP connection. */
+export interface ByteRange {
+  readonly start: number;
+  end: number;
+}
+
+/** A statement, as a recorder keeps it. */
+export interface SqlFacts {
+  /** The SQL, with the parameters in place of the placeholders. */
+  readonly text: string;
+  /** The number of its transaction. A statement outside a transaction block is a transaction of its own. */
+  readonly transaction: number;
+  /** Whether it only opens the connection. */
+  readonly isSetup?: boolean;
+  /** Absent if the program never got one. */
+  readonly result?: SqlResult | undefined;
+  /** Where the statement and its result are on the connection. Absent for an embedded database. */
+  readonly request?: ByteRange;
+  response?: ByteRange;
+}
+
+/** A transaction's wait for a lock that other transactions hold. */
+export interface LockWait {
+  readonly transaction: number;
+  readonly holders: readonly number[];
+}
+
+/** The most rows of a result that are kept. */
+export const sqlRowsMax = 10;
+
+/** Formats a result on one line: `n=53`, `2 rows: id=1; id=2`, `UPDATE 1` or `40001 could not serialize ...`. */
+export function formatSqlResult({ summary, columns, rows, rowCount, error }: SqlResult): string {
+  if (error !== undefined) return `${error.code} ${error.message}`;
+  if (columns === undefined) return summary;
+  const lines = rows.map((row) => row.map((value, at) => `${columns[at] ?? at + 1}=${value}`).join(', '));
+  return rowCount === 1 ? (lines[0] ?? '') : `${rowCount} rows${rowCount > 0 ? ': ' : ''}${lines.join('; ')}`;
+}
+
+/** Formats the rest of a result: an error's detail, or one JSON object per row. */
+export function formatSqlBody({ columns = [], rows, error }: SqlResult): string {
+  if (error !== undefined) return error.detail ?? '';
+  const objects = rows.map((row) => Object.fromEntries(row.map((value, at) => [columns[at] ?? at + 1, value])));
+  return objects.map((each) => JSON.stringify(each)).join('\n');
+}
