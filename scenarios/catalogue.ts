@@ -1,6 +1,7 @@
 import type { CompleteScenario } from '../sim/run/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
+import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './etcd/index.ts';
 import { comparingLessons } from './models/failover.ts';
@@ -20,6 +21,7 @@ export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...model
  */
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
+  ...storageScenarios,
   ...comparingLessons,
   ...recordedScenarios(allScenarios),
   emptyCluster,

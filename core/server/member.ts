@@ -16,7 +16,8 @@ import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { ProtobufError } from '../base/protobuf.ts';
 import { nsPerMs, removedGraceMs } from '../limits.ts';
 import type { DiskErrorCode, PortHandler, StreamId, Token } from '../ports.ts';
-import { compactedError, termAt } from '../raft/log.ts';
+import type { Entry } from '../raft/entry.ts';
+import { compactedError, entriesFrom, firstIndex, isEntries, lastIndex, termAt } from '../raft/log.ts';
 import type { Configuration } from '../raft/membership.ts';
 import { type Message, MessageType, type SnapMessage } from '../raft/message.ts';
 import type { Status } from '../raft/node.ts';
@@ -263,6 +264,19 @@ export class Member implements PortHandler<EtcdTraffic> {
     const term = termAt(this.running.node.raft.raftLog, index);
     if (typeof term === 'number') return term;
     return term === compactedError ? -2 : -1;
+  }
+
+  /** For inspection: the last `count` entries of the log, including those that are not in the WAL yet. */
+  lastEntries(count: number): readonly Entry[] {
+    if (this.running === null) return [];
+    const log = this.running.node.raft.raftLog;
+    const entries = entriesFrom(log, Math.max(firstIndex(log), lastIndex(log) - count + 1), Infinity);
+    return isEntries(entries) ? entries : [];
+  }
+
+  /** For inspection: see `ReadQueue.readIndex`. */
+  get readIndex(): number | null {
+    return this.running?.reads.readIndex ?? null;
   }
 
   // --- Inputs: timers, messages, disk completions and requests

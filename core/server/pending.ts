@@ -383,6 +383,11 @@ export class ReadQueue {
     return Math.min(inRound, this.waiting[0]?.deadlineNs ?? Infinity);
   }
 
+  /** The read index that reads are waiting for: -1 until the leader responds, or null if no read waits. */
+  get readIndex(): number | null {
+    return this.round === null || this.round.invocations.length === 0 ? null : this.round.index;
+  }
+
   add(invocation: Invocation, nowNs: number): void {
     this.waiting.push(invocation);
     if (this.round === null) this.begin(nowNs);

@@ -85,6 +85,16 @@ export interface LessonStep {
   readonly assert: { readonly claim: LessonText; readonly holds: (scene: Scene) => boolean };
 }
 
+/** A picture that a lesson shows instead of the stage. */
+export interface LessonView {
+  readonly element: HTMLElement;
+  /**
+   * Plays up to the question of a step (counted from 0), or up to its answer if `isAnswered`. Resolves when
+   * the picture rests, or when another call interrupts this one.
+   */
+  play(step: number, isAnswered: boolean): Promise<void>;
+}
+
 /** A lesson: reproducible runs, and the steps that walk through them. */
 export interface Lesson {
   /** The kebab-case id used in URLs. */
@@ -100,6 +110,8 @@ export interface Lesson {
   readonly runs: readonly LessonRun[];
   /** Shows the first two runs together, on one time axis. */
   readonly sideBySide?: boolean;
+  /** Creates the lesson's own picture from the scenes of its steps. Default: the stage. */
+  readonly view?: (scenes: readonly Scene[]) => LessonView;
   readonly steps: readonly LessonStep[];
   /** The closing summary. */
   readonly end: string;

@@ -17,6 +17,7 @@ import {
   endsOf,
   type Lesson,
   type LessonStep,
+  type LessonView,
   runAddress,
   runCommand,
   renderText,
@@ -47,6 +48,7 @@ export class LessonPlayer {
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
+  private view: LessonView | null = null;
   /**
    * Whether the learner is viewing the cluster animation (the stage) rather than the timeline. It is stored
    * here so that the same view opens when a step displays a different run.
@@ -99,6 +101,12 @@ export class LessonPlayer {
         : null;
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
+    this.view = this.lesson.view?.(this.scenes) ?? null;
+    if (this.view !== null) {
+      parts.page.classList.add('has-view');
+      this.view.element.classList.add('lesson-view');
+      parts.page.querySelector('.center')?.append(this.view.element);
+    }
     this.enter();
     const { plain } = this.lesson;
     if (plain !== undefined) parts.page.classList.add('from-zero');
@@ -107,7 +115,7 @@ export class LessonPlayer {
     document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
     const pair = below === null ? null : { second: below, names };
     const openQuestion = () => (this.place.chosen === null ? this.lesson.steps[this.place.step] : undefined);
-    parts.setStage({ plain: plain ?? null, pair, openQuestion }, this.isOnStage);
+    if (this.view === null) parts.setStage({ plain: plain ?? null, pair, openQuestion }, this.isOnStage);
     // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
     parts.page.addEventListener(
       'keydown',
@@ -153,6 +161,7 @@ export class LessonPlayer {
     parts.page.classList.toggle('is-asking', scene !== undefined && known === null);
     if (scene === undefined) {
       curtain.open();
+      void this.view?.play(step - 1, true);
       parts.page.classList.add('lesson-over');
       this.panel.render({ ...place, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
@@ -175,6 +184,7 @@ export class LessonPlayer {
     // Clear the ARIA live region. Otherwise a screen reader would announce the selected operation's result,
     // which can give away the answer.
     parts.announce('');
+    void this.view?.play(step, false);
     void curtain.moveTo(atNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
       if (!this.place.arrived) {
@@ -194,6 +204,7 @@ export class LessonPlayer {
     const scene = this.scenes[this.place.step];
     if (scene === undefined) return;
     this.frameEvent(scene, scene.shown);
+    void this.view?.play(this.place.step, true);
     void this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs);
   }
 

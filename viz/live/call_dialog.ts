@@ -102,19 +102,23 @@ const callKinds: readonly (readonly [CallKind, string])[] = [
   ['get', translatable('get a key')],
   ['range', translatable('get the keys that begin with')],
   ['delete', translatable('delete a key')],
+  ['compact', translatable('compact the history')],
+  ['defragment', translatable('defragment a member')],
   ['watch', translatable('watch a key')],
   ['grant', translatable('grant a lease')],
   ['stopKeeping', translatable('stop renewing a lease')],
   ['revoke', translatable('revoke a lease')],
 ];
 
-type FieldName = 'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'via';
+type FieldName = 'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'revision' | 'via';
 
 const fieldsOf: Readonly<Record<CallKind, readonly FieldName[]>> = {
   put: ['key', 'value', 'lease', 'via'],
   get: ['key', 'via', 'serializable'],
   range: ['key', 'via', 'serializable'],
   delete: ['key', 'via'],
+  compact: ['revision', 'via'],
+  defragment: ['via'],
   watch: ['key', 'prefix'],
   grant: ['lease', 'ttlSeconds', 'keep', 'via'],
   stopKeeping: ['lease'],
@@ -129,6 +133,7 @@ interface Inputs {
   readonly keep: HTMLInputElement;
   readonly prefix: HTMLInputElement;
   readonly serializable: HTMLInputElement;
+  readonly revision: HTMLInputElement;
   readonly via: HTMLSelectElement;
 }
 
@@ -164,6 +169,7 @@ class CallForm {
       keep: check('call-keep', true),
       prefix: check('call-prefix', false),
       serializable: check('call-serializable', false),
+      revision: number('call-revision', '1', Number.MAX_SAFE_INTEGER),
       via: h('select', { id: 'call-via' }),
     };
     this.inputs.key.maxLength = 1024;
@@ -176,6 +182,7 @@ class CallForm {
       keep: t`keep alive: the client renews it in the background`,
       prefix: t`and every key with this prefix`,
       serializable: t`serializable: a local read, which may be stale`,
+      revision: t`Oldest revision to keep`,
       via: t`Which member`,
     };
     this.labels = new Map(
@@ -196,7 +203,7 @@ class CallForm {
    */
   show(kind: CallKind, members: ReadonlyMap<number, string>, via: number): void {
     this.kind = kind;
-    const { key, lease, via: member } = this.inputs;
+    const { key, lease, revision, via: member } = this.inputs;
     const had = member.value;
     member.replaceChildren(
       h('option', { value: '' }, t`whichever the client talks to`),
@@ -205,6 +212,7 @@ class CallForm {
     member.value = via > 0 ? String(via) : had;
     for (const [name, label] of this.labels) label.hidden = !fieldsOf[kind].includes(name);
     key.required = kind !== 'range';
+    revision.required = kind === 'compact';
     key.placeholder = kind === 'range' ? t`nothing: every key` : '';
     lease.required = kind !== 'put' && fieldsOf[kind].includes('lease');
     lease.placeholder = kind === 'put' ? t`none` : '';
@@ -240,6 +248,10 @@ class CallForm {
         return { kind, prefix: key, ...alone, ...via };
       case 'delete':
         return { kind, key, ...via };
+      case 'compact':
+        return { kind, revision: Number(inputs.revision.value), ...via };
+      case 'defragment':
+        return { kind, ...via };
       case 'watch':
         return { kind, key, ...(inputs.prefix.checked ? { prefix: true } : {}) };
       case 'grant':

@@ -3,6 +3,7 @@ import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import type { MemberRecording, RecordRequest } from './member_recording.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
@@ -110,7 +111,8 @@ export type WorkerRequest =
   | FinishRequest
   | GalleryRequest
   | SwarmRequest
-  | InspectRequest;
+  | InspectRequest
+  | RecordRequest;
 
 /** A progress update. The worker may send any number before its response. */
 interface RunProgress {
@@ -202,6 +204,7 @@ export type WorkerMessage =
   | RunFailure
   | Catalogue
   | MemberInspection
+  | MemberRecording
   | Gallery
   | SwarmReport;
 

@@ -17,6 +17,7 @@ import {
   requestOf,
   viewerScenarios,
 } from './requests.ts';
+import { recordMember } from './record_member.ts';
 import { swarmReport } from './swarm_report.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
@@ -86,6 +87,9 @@ function handle(request: WorkerRequest): void {
     case 'look':
       post(inspector.inspect(request));
       prepare();
+      return;
+    case 'record':
+      post(recordMember(request));
       return;
     case 'finish':
       postResult(opened().finish());

@@ -295,6 +295,14 @@ export class Backend {
     return this.database.idle && this.batch.tx.pending === 0;
   }
 
+  /** For inspection: the batch's writes to a bucket, by key. A null value means a delete. */
+  batchedWrites(bucket: ByteString): ReadonlyMap<ByteString, Uint8Array | null> {
+    const { tx, buffers } = this.batch;
+    const writes = new Map(buffers.get(bucket)?.entries());
+    for (const write of tx.writes) if (write.bucket === bucket) writes.set(write.key, write.value);
+    return writes;
+  }
+
   /** Size of the database as of the last commit. */
   get sizeBytes(): number {
     return this.database.meta.highWater * this.database.meta.pageBytes;
@@ -574,6 +582,10 @@ class BucketBuffer {
     const { keys, values } = this;
     const index = lowerBound(keys, keys.length, key);
     return keys[index] === key ? values[index] : undefined;
+  }
+
+  entries(): (readonly [ByteString, Uint8Array | null])[] {
+    return this.keys.map((key, index) => [key, this.values[index] ?? null]);
   }
 
   freeze(): FrozenBuffer {

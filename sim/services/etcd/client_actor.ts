@@ -679,11 +679,11 @@ class InjectedCalls {
 }
 
 /**
- * Whether the call is a linearizable get, a delete or a put without a lease. These are recorded like the
+ * Whether the call is a linearizable get of the current value, a delete or a put without a lease. These are recorded like the
  * workload's own `get`, `delete` and `put`, so that they are checked and displayed in the same way.
  */
 function isText(call: Request): boolean {
-  if (call.kind === 'get') return call.serializable !== true;
+  if (call.kind === 'get') return call.serializable !== true && call.revision === undefined;
   return call.kind === 'delete' || (call.kind === 'put' && call.lease === undefined);
 }
 
@@ -693,8 +693,14 @@ function requestOf(call: Request): ClientRequest {
       const lease = call.lease === undefined ? {} : { lease: BigInt(call.lease) };
       return { kind: 'put', put: { key: fromText(call.key), value: fromText(call.value), ...lease } };
     }
-    case 'get':
-      return { kind: 'range', range: { key: fromText(call.key), ...serializable(call) } };
+    case 'get': {
+      const past = call.revision === undefined ? {} : { revision: call.revision };
+      return { kind: 'range', range: { key: fromText(call.key), ...serializable(call), ...past } };
+    }
+    case 'compact':
+      return { kind: 'compact', compact: { revision: call.revision } };
+    case 'defragment':
+      return { kind: 'defragment', defragment: {} };
     case 'range':
       return { kind: 'range', range: { ...prefixRange(fromText(call.prefix)), ...serializable(call) } };
     case 'delete':

@@ -1,4 +1,5 @@
 import { FailpointCrash } from '../../../core/ports.ts';
+import type { CrashMode } from '../../world/disk/faults.ts';
 
 /**
  * The armed failpoints of one machine. Each crashes the process once. It stays armed, even across restarts,
@@ -7,14 +8,16 @@ import { FailpointCrash } from '../../../core/ports.ts';
 export class ArmedFailpoints {
   /** The failpoints that have fired, in order. */
   readonly fired: string[] = [];
-  private armed: { readonly site: string; skip: number }[] = [];
+  /** What the failpoint that fired last does to unsynced writes, if it specifies that. */
+  firedMode: CrashMode | undefined;
+  private armed: { readonly site: string; skip: number; readonly mode: CrashMode | undefined }[] = [];
 
   /**
    * Arms the failpoint `site`. The process passes it `skip` more times unharmed, and crashes the time after
    * that.
    */
-  arm(site: string, skip: number): void {
-    this.armed.push({ site, skip });
+  arm(site: string, skip: number, mode?: CrashMode): void {
+    this.armed.push({ site, skip, mode });
   }
 
   get isArmed(): boolean {
@@ -34,6 +37,7 @@ export class ArmedFailpoints {
     if (due === undefined) return;
     this.armed = this.armed.filter((one) => one !== due);
     this.fired.push(site);
+    this.firedMode = due.mode;
     throw new FailpointCrash(site);
   }
 }

@@ -36,7 +36,7 @@ import {
   type VoteMessage,
 } from '../../../core/raft/message.ts';
 import { dbPath, walDirectory } from '../../../core/server/boot.ts';
-import { type MemberConfig, memberDefaults } from '../../../core/server/config.ts';
+import { type FailpointSite, type MemberConfig, memberDefaults } from '../../../core/server/config.ts';
 import { Member } from '../../../core/server/member.ts';
 import type { EtcdNetwork, EtcdPorts, PeerResponse, PeerCall, V2Result } from '../../../core/server/ports.ts';
 import { rootName } from '../../../core/store/auth/records.ts';
@@ -78,9 +78,21 @@ interface OpenV2Call {
   readonly arrivedNs: number;
 }
 
+/**
+ * Receives the points inside one input at which a member can be inspected. A probe must not change the member.
+ */
+export interface MemberProbe {
+  /** The member is about to handle a request. */
+  onRequest(envelope: RequestEnvelope): void;
+  onResponse(envelope: RequestEnvelope, response: ClientResponse): void;
+  onFailpoint(site: FailpointSite): void;
+}
+
 /** The machine and the process of one member. The disk survives a crash, and the member object does not. */
 export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
   readonly failpoints = new ArmedFailpoints();
+  /** Set only in a replay that looks inside the member. */
+  probe: MemberProbe | null = null;
   member: Member | null = null;
   appliedRevision = 1;
   leaderContactNs = -Infinity;
@@ -160,6 +172,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       ...config,
       failpoint: (site) => {
         this.observation.onFailpoint(site);
+        this.probe?.onFailpoint(site);
         this.failpoints.pass(site);
       },
     };
@@ -488,6 +501,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       at === null
         ? null
         : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
+    this.probe?.onRequest(envelope);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
     // Remember a put that is waiting for a leader. Skip requests with an auth token, which may instead be
@@ -568,7 +582,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     } catch (error) {
       if (error instanceof FailpointCrash) {
         const row = this.world.shared.addEvent('note', `n${this.number} ${error.message}`, cause);
-        this.crash(this.disk.hasLied ? 'drop' : 'random', row);
+        this.crash(this.failpoints.firedMode ?? (this.disk.hasLied ? 'drop' : 'random'), row);
         this.world.onTrigger('failpoint', this.number);
         return;
       }
@@ -744,6 +758,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (open === undefined) return;
     const { envelope } = open;
     this.openRequests.delete(request);
+    this.probe?.onResponse(envelope, response);
     if (response.kind !== 'error') {
       this.succeeded = request;
       this.observeSuccess(open, response);

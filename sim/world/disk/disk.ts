@@ -493,6 +493,11 @@ export class VirtualDisk implements Disk {
     return file === null ? null : file.read(0, file.size);
   }
 
+  /** Like `peek`, but reads the file's durable contents. */
+  peekDurable(path: string): Uint8Array | null {
+    return this.names.file(path)?.readDurable() ?? null;
+  }
+
   sizeBytes(path: string): number {
     return this.names.file(path)?.size ?? -1;
   }

@@ -173,6 +173,12 @@ export class VirtualFile {
     return bytes.slice(Math.min(offset, this.size), Math.min(offset + length, this.size));
   }
 
+  /** Returns a copy of the file's durable contents. */
+  readDurable(): Uint8Array {
+    this.unsettle();
+    return this.platter.upTo(this.platterSize).slice(0, this.platterSize);
+  }
+
   hasUnsynced(): boolean {
     return this.dirty.length > 0 || this.size !== this.platterSize;
   }

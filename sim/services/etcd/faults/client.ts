@@ -113,10 +113,15 @@ const serializable = z.boolean().optional();
 const calls = {
   /** Writes a key. With `lease`, the key is deleted when that lease ends. */
   put: { key, value: stringOfLength(0, valueLengthMax), lease: lease.optional(), via },
-  get: { key, serializable, via },
+  /** Reads a key. With `revision`, it reads the value that the key had at that revision. */
+  get: { key, serializable, revision: wholeNumber(1).optional(), via },
   /** Reads all keys with this prefix. The empty prefix matches every key. */
   range: { prefix: stringOfLength(0, keyLengthMax), serializable, via },
   delete: { key, via },
+  /** Discards the history before `revision`. */
+  compact: { revision: wholeNumber(1), via },
+  /** Rewrites one member's database without its free pages. */
+  defragment: { via },
   /** Grants a lease with the given id. With `keep`, the client renews it until `stopKeeping`. */
   grant: { lease, ttlSeconds: wholeNumber(1, ttlSecondsMax), keep: z.boolean(), via },
   stopKeeping: { lease },
@@ -191,10 +196,15 @@ function describeOperation(call: ClientCall): StructuredMessage {
         : msg('fault/put-with-lease', '{put} with lease {lease}', { put, lease: call.lease });
     }
     case 'get':
+      return call.revision === undefined
+        ? msg('fault/get', 'get {keys}', { keys: call.key })
+        : msg('fault/get-at', 'get {key} as of revision {revision}', { key: call.key, revision: call.revision });
     case 'range':
-      return msg('fault/get', 'get {keys}', {
-        keys: call.kind === 'get' ? call.key : describePrefix(call.prefix),
-      });
+      return msg('fault/get', 'get {keys}', { keys: describePrefix(call.prefix) });
+    case 'compact':
+      return msg('fault/compact', 'compact at revision {revision}', { revision: call.revision });
+    case 'defragment':
+      return shortNames.defragment;
     case 'delete':
       return msg('fault/delete', 'delete {key}', { key: call.key });
     case 'grant': {
@@ -227,6 +237,8 @@ const shortNames: Readonly<Record<CallKind, StructuredMessage>> = {
   get: msg('fault/get-short', 'get'),
   range: msg('fault/get-short', 'get'),
   delete: msg('fault/delete-short', 'delete'),
+  compact: msg('fault/compact-short', 'compact'),
+  defragment: msg('fault/defragment', 'defragment'),
   grant: msg('fault/grant-short', 'lease'),
   stopKeeping: msg('fault/stop-keeping-short', 'stop renewing'),
   revoke: msg('fault/revoke-short', 'revoke'),
@@ -249,7 +261,7 @@ function simplerCalls(request: ClientCall): ClientCall[] {
 }
 
 const call = etcdFault('call', { client: aClient, request: clientCall })({
-  does: 'makes a client send an extra request: a put, get, range, delete, lease or watch. `via` pins it to one member. It is checked like any other call',
+  does: 'makes a client send an extra request: a put, get, range, delete, lease, watch, compaction or defragmentation. `via` pins it to one member. It is checked like any other call',
   isRequest: true,
   permits: (world, action) => world.client(action.client).permits(action.request),
   apply: (world, action, cause) => world.client(action.client).injectCall(action.request, cause),

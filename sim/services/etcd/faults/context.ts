@@ -2,7 +2,7 @@
  * The members and clients that etcd's faults act on. They are declared as interfaces so that the viewer can
  * load the fault definitions without loading the etcd server.
  */
-import type { AtlasMode } from '../../../world/disk/faults.ts';
+import type { AtlasMode, CrashMode } from '../../../world/disk/faults.ts';
 import { faultFor } from '../../../faults/fault.ts';
 
 export interface EtcdFaultContext {
@@ -25,7 +25,7 @@ export interface EtcdFaultContext {
 export const etcdFault = faultFor<EtcdFaultContext>();
 
 export interface MemberMachine {
-  readonly failpoints: { readonly isArmed: boolean; arm(site: string, skip: number): void; disarm(): void };
+  readonly failpoints: { readonly isArmed: boolean; arm(site: string, skip: number, mode?: CrashMode): void; disarm(): void };
   /** Whether the member is running and accepts requests. */
   readonly serves: boolean;
   hasBug(bug: string): boolean;

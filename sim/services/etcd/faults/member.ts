@@ -8,13 +8,14 @@ import { wholeNumber } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { faultLabel, type FaultLabel, namesIn, type VerbHost } from '../../../faults/fault.ts';
 import { aMember, type MachineRef } from '../../../faults/fields.ts';
-import { runningOf } from '../../../faults/process.ts';
+import { aCrashMode, runningOf } from '../../../faults/process.ts';
+import type { CrashMode } from '../../../world/disk/faults.ts';
 import { type ClusterRequest, etcdFault } from './context.ts';
 
-const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), skip: wholeNumber(0) })({
-  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes',
+const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), skip: wholeNumber(0), mode: aCrashMode.optional() })({
+  does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`)',
   permits: (world, action) => world.hasFailpoint(action.site),
-  apply: (world, action) => world.machine(action.member).failpoints.arm(action.site, action.skip),
+  apply: (world, action) => world.machine(action.member).failpoints.arm(action.site, action.skip, action.mode),
   describe: (action, nameOf) => {
     const { site, skip } = action;
     return skip === 0
@@ -45,10 +46,11 @@ const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), sk
     );
   },
   shrink: (action) => (action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
-  line: (action, literal) => `failpoint(${action.member}, ${literal(action.site)}, ${action.skip})`,
+  line: ({ member, site, skip, mode }, literal) =>
+    `failpoint(${member}, ${literal(site)}, ${skip}${mode === undefined ? '' : `, ${literal(mode)}`})`,
   verbs: {
-    failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0): boolean {
-      return this.inject({ kind: 'failpoint', member, site, skip });
+    failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0, mode?: CrashMode): boolean {
+      return this.inject({ kind: 'failpoint', member, site, skip, ...(mode && { mode }) });
     },
   },
 });

@@ -1,5 +1,6 @@
 import type { MessageTypeName } from '../../../../core/raft/message_names.ts';
 import type { MachineList, MachineRef } from '../../../faults/fields.ts';
+import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { ClientCall, NamedVia } from './client.ts';
 
 /**
@@ -9,9 +10,10 @@ import type { ClientCall, NamedVia } from './client.ts';
 export interface EtcdFaultMethods {
   /**
    * Arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes.
-   * `failpointSites` lists the sites. `skip` defaults to 0.
+   * `failpointSites` lists the sites. `skip` defaults to 0. `mode` decides which unsynced writes survive, as
+   * for `crash` (default: `random`).
    */
-  failpoint(member: MachineRef, site: string, skip?: number): boolean;
+  failpoint(member: MachineRef, site: string, skip?: number, mode?: CrashMode): boolean;
   /**
    * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Returns false if
    * the member does not accept requests now.
