@@ -110,7 +110,8 @@ const callKinds: readonly (readonly [CallKind, string])[] = [
   ['revoke', translatable('revoke a lease')],
 ];
 
-type FieldName = 'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'revision' | 'via';
+type FieldName =
+  'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'revision' | 'via';
 
 const fieldsOf: Readonly<Record<CallKind, readonly FieldName[]>> = {
   put: ['key', 'value', 'lease', 'via'],

@@ -46,7 +46,8 @@ function raftChanges(before: MemoryView, after: MemoryView): MemberChange[] {
     ({ member, match }) => match > (before.followers.find((each) => each.member === member)?.match ?? match),
   );
   if (commit > before.commit) changes.push({ kind: 'commit', index: commit });
-  else if (ahead !== undefined) changes.push({ kind: 'acknowledged', index: ahead.match, peer: ahead.member });
+  else if (ahead !== undefined)
+    changes.push({ kind: 'acknowledged', index: ahead.match, peer: ahead.member });
   if (readIndex === -1 && before.readIndex !== -1) changes.push({ kind: 'readIndex', leader });
   else if (readIndex !== null && readIndex >= 0 && readIndex !== before.readIndex)
     changes.push({ kind: 'readConfirmed', index: readIndex });
@@ -93,7 +94,12 @@ function sentMessages({ trace, events }: SamplePair, { commit }: MemoryView): Me
   return changes;
 }
 
-function walChanges({ before: { wal: before }, after: { wal: after }, trace, events }: SamplePair): MemberChange[] {
+function walChanges({
+  before: { wal: before },
+  after: { wal: after },
+  trace,
+  events,
+}: SamplePair): MemberChange[] {
   const known = ({ offset, hex }: WalRecordView): WalRecordView | undefined =>
     before.records.find((each) => each.offset === offset && each.hex === hex);
   const unsynced = after.records.filter(({ isDurable }) => !isDurable);
@@ -114,7 +120,10 @@ function walChanges({ before: { wal: before }, after: { wal: after }, trace, eve
   return changes;
 }
 
-function databaseChanges({ before: { database: before }, after: { database: after } }: SamplePair): MemberChange[] {
+function databaseChanges({
+  before: { database: before },
+  after: { database: after },
+}: SamplePair): MemberChange[] {
   if (after.copyBytes > 0) return before.copyBytes === 0 ? [{ kind: 'defragCopy' }] : [];
   if (before.copyBytes > 0) return [{ kind: 'defragRename' }];
   if (after.path[0]?.meta?.txid !== before.path[0]?.meta?.txid) return [{ kind: 'metaSynced' }];

@@ -258,7 +258,9 @@ class MemberRecorder implements MemberProbe {
       entries: member.lastEntries(shown.entries).map(entryView),
       commit: member.commitIndex,
       applied: member.appliedIndex - Number(beforeApply.includes(site)),
-      followers: progress.flatMap(({ id, match }) => (id === this.process.number ? [] : { member: id, match })),
+      followers: progress.flatMap(({ id, match }) =>
+        id === this.process.number ? [] : { member: id, match },
+      ),
       readIndex: member.readIndex,
       revision: store.currentRevision,
       compacted: store.compactRevision,

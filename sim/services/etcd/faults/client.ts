@@ -198,7 +198,10 @@ function describeOperation(call: ClientCall): StructuredMessage {
     case 'get':
       return call.revision === undefined
         ? msg('fault/get', 'get {keys}', { keys: call.key })
-        : msg('fault/get-at', 'get {key} as of revision {revision}', { key: call.key, revision: call.revision });
+        : msg('fault/get-at', 'get {key} as of revision {revision}', {
+            key: call.key,
+            revision: call.revision,
+          });
     case 'range':
       return msg('fault/get', 'get {keys}', { keys: describePrefix(call.prefix) });
     case 'compact':

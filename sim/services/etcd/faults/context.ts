@@ -25,7 +25,11 @@ export interface EtcdFaultContext {
 export const etcdFault = faultFor<EtcdFaultContext>();
 
 export interface MemberMachine {
-  readonly failpoints: { readonly isArmed: boolean; arm(site: string, skip: number, mode?: CrashMode): void; disarm(): void };
+  readonly failpoints: {
+    readonly isArmed: boolean;
+    arm(site: string, skip: number, mode?: CrashMode): void;
+    disarm(): void;
+  };
   /** Whether the member is running and accepts requests. */
   readonly serves: boolean;
   hasBug(bug: string): boolean;

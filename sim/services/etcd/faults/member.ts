@@ -12,10 +12,16 @@ import { aCrashMode, runningOf } from '../../../faults/process.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
 import { type ClusterRequest, etcdFault } from './context.ts';
 
-const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), skip: wholeNumber(0), mode: aCrashMode.optional() })({
+const failpoint = etcdFault('failpoint', {
+  member: aMember,
+  site: z.string(),
+  skip: wholeNumber(0),
+  mode: aCrashMode.optional(),
+})({
   does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`)',
   permits: (world, action) => world.hasFailpoint(action.site),
-  apply: (world, action) => world.machine(action.member).failpoints.arm(action.site, action.skip, action.mode),
+  apply: (world, action) =>
+    world.machine(action.member).failpoints.arm(action.site, action.skip, action.mode),
   describe: (action, nameOf) => {
     const { site, skip } = action;
     return skip === 0
