@@ -178,6 +178,17 @@ export function copyBytes(bytes: Uint8Array, start: number, end: number, into: U
   else for (let i = start; i < end; i++) into[at + i - start] = bytes[i] as number;
 }
 
+/** Returns a new array with the bytes of all parts. */
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
+  const all = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return all;
+}
+
 /** Whether `a` equals the first `length` bytes of `b` (by default, all of `b`). */
 export function equalBytes(a: Uint8Array, b: Uint8Array, length = b.length): boolean {
   if (a.length !== length) return false;

@@ -187,6 +187,11 @@ export class ProtobufReader {
     this.end = end;
   }
 
+  /** The offset of the next byte to read. */
+  get position(): number {
+    return this.at;
+  }
+
   next(): boolean {
     if (this.at >= this.end) return false;
     const tag = this.rawVarint();

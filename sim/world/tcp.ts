@@ -12,7 +12,7 @@
 import { type DropReason, otherTraffic } from './network.ts';
 import { type BindOptions, isLoopback, PortTable, type SocketAddress, sourceFor } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
+import type { Segmentation, SegmentDecoder, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
 import { type Binding, TcpSocket } from './tcp_socket.ts';
 
 /** A listening port. */
@@ -169,6 +169,11 @@ export class TcpSockets {
   readonly owner: TcpOwner;
   /** @internal */
   readonly open = new Set<TcpSocket>();
+  /**
+   * Finds the messages in what the process sends, for the trace.
+   * @internal
+   */
+  decoder: SegmentDecoder | null = null;
   private readonly tcp: TcpNetwork;
   private readonly listeners = new Set<TcpListener>();
 

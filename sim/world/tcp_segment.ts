@@ -14,7 +14,31 @@ export interface TcpSegment {
   readonly bytes: Uint8Array;
   /** The trace event that caused the segment. */
   readonly cause: number;
+  /** The messages whose last byte it carries, if a service decodes the connection. Never empty. */
+  readonly messages?: readonly CarriedMessage[] | undefined;
 }
+
+/** A message of a service's protocol. The trace shows it in place of the segment that carries it. */
+export interface CarriedMessage {
+  /** The `type` of its events. */
+  readonly type: number;
+  /** The arguments of its `send` event that follow `type`. */
+  readonly details: readonly number[];
+  /** Called when the segment reaches the other machine. */
+  readonly onArrival?: () => void;
+}
+
+/** One end of a connection, as a `SegmentDecoder` sees it. */
+export interface ConnectionEnd {
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
+  readonly isAccepted: boolean;
+  /** The same object at both ends. */
+  readonly path: TcpPath;
+}
+
+/** Is given the bytes of each data segment, once and in order, and returns the messages that end in them. */
+export type SegmentDecoder = (sender: ConnectionEnd, bytes: Uint8Array) => TcpSegment['messages'];
 
 /**
  * Connects TCP to the scheduler and the trace. `onSend` and `onDeliver` return the id of the trace event that

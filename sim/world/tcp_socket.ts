@@ -14,7 +14,7 @@ import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
 import type { PortTable, SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { Segmentation, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
+import type { Segmentation, SegmentDecoder, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
 
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
@@ -33,6 +33,7 @@ export interface KeepAlive {
 interface OwnedSockets {
   readonly owner: TcpOwner;
   readonly open: Set<TcpSocket>;
+  readonly decoder: SegmentDecoder | null;
 }
 
 /** A listener, as the port table holds it. */
@@ -341,7 +342,10 @@ export class TcpSocket {
 
   private send(type: 'data' | 'close', bytes: Uint8Array = noBytes): void {
     if (this.state !== 'established') return;
-    this.enqueue(this.createSegment(type, this.sockets.owner.machine.cause, this.sentCount++, bytes));
+    const { owner, decoder } = this.sockets;
+    const segment = this.createSegment(type, owner.machine.cause, this.sentCount++, bytes);
+    const messages = type === 'data' ? decoder?.(this, bytes) : undefined;
+    this.enqueue(messages === undefined ? segment : { ...segment, messages });
   }
 
   /** Returns false if the stream has ended already. */

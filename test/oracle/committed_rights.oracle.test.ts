@@ -12,7 +12,7 @@ import { makeEntry } from '../../core/raft/entry.ts';
 import { makeProp } from '../../core/raft/message.ts';
 import { WideIds } from '../../core/serve/config/member_config.ts';
 import { headersOf } from '../../core/serve/peers/dialer.ts';
-import { encodePeerMessage } from '../../core/serve/peers/streams.ts';
+import { encodePeerMessage } from '../../core/raft/peer_streams.ts';
 import { hasEtcd, withEtcd } from '../etcd_process.ts';
 import { withDetcd } from '../serve/server/in_process_detcd.ts';
 import { freePort } from '../free_port.ts';

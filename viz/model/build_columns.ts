@@ -8,7 +8,7 @@ import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
 import { appliedFaults, cutSpans, flagEvents } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
-import { messageTable, ownGroupOf, trafficByLane } from './messages.ts';
+import { messageTable, trafficByLane } from './messages.ts';
 import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
@@ -56,7 +56,7 @@ const sendTo = argument('send', 'to');
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const trace = placed(info, columns);
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
-  const messages = messageTable(trace, durationNs, ownGroupOf(info.lanes));
+  const messages = messageTable(trace, durationNs, info.lanes);
   yield;
   const traffic = trafficByLane(messages, trace.timesNs);
   yield;

@@ -129,17 +129,18 @@ const sendTo = argument('send', 'to');
 const sendType = argument('send', 'type');
 
 /**
- * Returns the group, and so the colour, of the messages that programs and custom services send. Next to etcd
- * they must not look like Raft's appends.
+ * Returns the group, and so the colour, of a message that is not Raft's. Next to etcd it must not look like an
+ * append. Between upstream members it is a handshake, a probe or a keep-alive.
  */
-export function ownGroupOf(lanes: readonly Lane[]): number {
-  return lanes.some(isEtcdMember) ? Group.client : Group.append;
+function ownGroupOf(isMember: readonly boolean[], from: number, to: number): number {
+  if (isMember[from] === true && isMember[to] === true) return Group.heartbeat;
+  return isMember.includes(true) ? Group.client : Group.append;
 }
 
 export function messageTable(
   trace: TraceView,
   endOfRunNs: number,
-  ownGroup: number = Group.append,
+  lanes: readonly Lane[] = [],
 ): MessageTable {
   const ends = findEnds(trace);
   const sends = eventsOf(trace, 'send', 'requestSend', 'responseSend');
@@ -168,11 +169,12 @@ export function messageTable(
     if (ends.extra === 0) continue;
     for (const other of ends.more.get(send) ?? []) fillRow(trace, table, row++, send, other, endOfRunNs);
   }
+  const isMember = lanes.map(isEtcdMember);
   let latest = 0;
   for (let i = 0; i < rows; i++) {
     latest = Math.max(latest, table.endNs[i] as number);
     table.latestEndNs[i] = latest;
-    if (isOwn(table.types[i] as number)) table.groups[i] = ownGroup;
+    if (isOwn(table.types[i] as number)) table.groups[i] = ownGroupOf(isMember, table.from[i] as number, table.to[i] as number);
   }
   return { ...table, typicalFlightNs: typicalFlight(table) };
 }

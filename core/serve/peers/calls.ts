@@ -16,7 +16,7 @@ import { sendJson, sendText, BodyReader } from '../endpoints/reply.ts';
 import type { PeerHandler } from '../host/network.ts';
 import { bindToConnection } from '../security/fault_isolation.ts';
 import { headersOf, type PeerIdentity, type PeerDialer, type PeerReply, senderOf } from './dialer.ts';
-import { plainBytes } from './streams.ts';
+import { plainBytes } from '../../raft/peer_streams.ts';
 
 /** The timeout of a peer call. Most calls are made for a client request that has its own timeout. */
 const callMsMax = 5000;

@@ -1,7 +1,7 @@
 /**
  * etcd's peer protocol, rafthttp, over HTTP/1. Member m1 sends these requests to each peer m2:
  *
- *     GET  /raft/stream/msgapp/m1    a long-lived stream on which m2 sends its appends (streams.ts)
+ *     GET  /raft/stream/msgapp/m1    a long-lived stream on which m2 sends its appends (peer_streams.ts)
  *     GET  /raft/stream/message/m1   the same for all other messages
  *     POST /raft                     one message, while m2 has no stream open from m1 (remote_peer.ts)
  *     POST /raft/snapshot            a snapshot message, then the database (raft_requests.ts)

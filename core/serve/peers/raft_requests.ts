@@ -20,7 +20,7 @@ import {
   senderOf,
 } from './dialer.ts';
 import { readTimeoutMs, type StreamKind } from './remote_peer.ts';
-import { ByteFeed, decodePeerMessage, messageBytesMax, readFramedMessage } from './streams.ts';
+import { ByteFeed, decodePeerMessage, messageBytesMax, readFramedMessage } from '../../raft/peer_streams.ts';
 
 interface RaftRequestParts {
   readonly identity: PeerIdentity;

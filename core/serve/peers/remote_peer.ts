@@ -30,7 +30,7 @@ import {
   readAppends,
   readMessages,
   type StreamEncoder,
-} from './streams.ts';
+} from '../../raft/peer_streams.ts';
 
 export type StreamKind = 'msgapp' | 'message';
 

@@ -258,7 +258,7 @@ export class Invariants {
       );
     }
     this.leaderOfTerm.set(term, member);
-    this.mustHold('leaderCompleteness', msg('raft/committed', 'committed'), member, term, termAt, [
+    this.checkCommitted(member, term, termAt, [
       this.committedIndex,
       this.committedTerm,
       this.committedDuringTerm,
@@ -268,6 +268,16 @@ export class Invariants {
       this.ackedTerm,
       this.ackedDuringTerm,
     ]);
+  }
+
+  /** Checks that a leader's log has the entry with this index and term, which was committed in `duringTerm`. */
+  checkCommitted(
+    leader: number,
+    leaderTerm: number,
+    termAt: LogReader,
+    entry: readonly [index: number, term: number, duringTerm: number],
+  ): void {
+    this.mustHold('leaderCompleteness', msg('raft/committed', 'committed'), leader, leaderTerm, termAt, entry);
   }
 
   private mustHold(

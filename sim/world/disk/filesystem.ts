@@ -127,6 +127,11 @@ const sizeOf = (file: VirtualFile): number => inodeOf(file).lowerFile?.size ?? f
  * }
  */
 export class FileSystem {
+  /**
+   * Observes each write of the process. `path` has no leading slash, and `bytes` is valid only during the call.
+   * @internal
+   */
+  onWrite: ((path: string, offsetBytes: number, bytes: Uint8Array) => void) | null = null;
   private readonly owner: FileSystemOwner;
   private readonly disk: VirtualDisk;
   private readonly tree: Tree;
@@ -270,6 +275,7 @@ export class FileSystem {
     const written = fitting > 0 ? bytes.subarray(0, fitting) : bytes;
     const error = this.disk.writeFile(node, diskPathOf(node), start, written);
     if (error !== null) throw new FileError(error, 'write');
+    this.onWrite?.(diskPathOf(node), start, written);
     if (offset < 0) open.offset = start + written.length;
     this.changed(node);
     this.owner.boundary('write', pathOf(node));

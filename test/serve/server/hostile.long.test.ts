@@ -10,7 +10,7 @@ import { EntryType } from '../../../core/raft/entry.ts';
 import { type Message, MessageType } from '../../../core/raft/message.ts';
 import { WideIds } from '../../../core/serve/config/member_config.ts';
 import { headersOf } from '../../../core/serve/peers/dialer.ts';
-import { encodePeerMessage } from '../../../core/serve/peers/streams.ts';
+import { encodePeerMessage } from '../../../core/raft/peer_streams.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
 import { flagsOf } from './in_process_detcd.ts';
 import { ServeProcess } from './serve_process.ts';

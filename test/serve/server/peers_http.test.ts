@@ -7,7 +7,7 @@ import { WideIds } from '../../../core/serve/config/member_config.ts';
 import type { PeerHandler, SnapshotReceipt } from '../../../core/serve/host/network.ts';
 import { addressOf, headersOf, PeerDialer } from '../../../core/serve/peers/dialer.ts';
 import { RaftHttp } from '../../../core/serve/peers/raft_http.ts';
-import { encodePeerMessage } from '../../../core/serve/peers/streams.ts';
+import { encodePeerMessage } from '../../../core/raft/peer_streams.ts';
 import type { PeerResponse, PeerCall } from '../../../core/server/ports.ts';
 import { Membership } from '../../../core/server/state.ts';
 import { freePort } from '../../free_port.ts';

@@ -14,7 +14,7 @@ import {
   MessageEncoder,
   readAppends,
   readMessages,
-} from '../../../core/serve/peers/streams.ts';
+} from '../../../core/raft/peer_streams.ts';
 
 const ids = new WideIds();
 const local = ids.local(0x8e9e05c52164694dn);

@@ -7,7 +7,7 @@ import { emptySnapshot } from '../../../core/raft/entry.ts';
 import { type Message, MessageType } from '../../../core/raft/message.ts';
 import { WideIds } from '../../../core/serve/config/member_config.ts';
 import { receiveSnapshot } from '../../../core/serve/peers/raft_requests.ts';
-import { encodePeerMessage } from '../../../core/serve/peers/streams.ts';
+import { encodePeerMessage } from '../../../core/raft/peer_streams.ts';
 
 const ids = new WideIds();
 const [from, to] = [nodeId(2), nodeId(1)];

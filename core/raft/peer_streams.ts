@@ -1,5 +1,5 @@
 /**
- * The wire formats of the two peer streams.
+ * The wire formats of the two streams on which etcd's peer protocol, rafthttp, carries Raft messages.
  *
  * On the message stream, each frame is a big-endian 64-bit length followed by a raftpb.Message.
  *
@@ -11,12 +11,12 @@
  *     0  heartbeat                                   keeps the connection alive
  *     2  full message: term 4, ...                   needed after a new term or a gap
  */
-import { bigEndian64 } from '../../base/bytes.ts';
-import { type NodeId, type NodeIdTable, noNode } from '../../base/ids.ts';
-import { ProtobufError, ProtobufReader } from '../../base/protobuf.ts';
-import { emptySnapshot, type Entry } from '../../raft/entry.ts';
-import { type Message, MessageType } from '../../raft/message.ts';
-import { decodeEntry, encodeEntry, encodeWith, readMessage, writeMessage } from '../../raft/wire.ts';
+import { bigEndian64, concatBytes } from '../base/bytes.ts';
+import { type NodeId, type NodeIdTable, noNode } from '../base/ids.ts';
+import { ProtobufError, ProtobufReader } from '../base/protobuf.ts';
+import { emptySnapshot, type Entry } from './entry.ts';
+import { type Message, MessageType } from './message.ts';
+import { decodeEntry, encodeEntry, encodeWith, readMessage, writeMessage } from './wire.ts';
 
 /** The largest accepted peer message, as in etcd. */
 export const messageBytesMax = 512 * 1024 * 1024;
@@ -120,7 +120,7 @@ export class MessageEncoder implements StreamEncoder {
     this.ids = ids;
     const { heartbeat } = MessageType;
     const message = { type: heartbeat, to: noNode, from: noNode, term: 0, commit: 0, context: '' } as Message;
-    this.beat = Buffer.concat(this.encode(message));
+    this.beat = concatBytes(this.encode(message));
   }
 
   encode(message: Message): readonly Uint8Array[] {
@@ -198,18 +198,14 @@ export class ByteFeed {
 
   private take(count: number): Uint8Array {
     if (this.head.length < count) {
-      this.head =
-        this.head.length === 0 && this.rest.length === 1 ? (this.rest[0] as Uint8Array) : this.join();
+      const isWhole = this.head.length === 0 && this.rest.length === 1;
+      this.head = isWhole ? (this.rest[0] as Uint8Array) : concatBytes([this.head, ...this.rest]);
       this.rest = [];
     }
     const taken = this.head.subarray(0, count);
     this.head = this.head.subarray(count);
     this.held -= count;
     return taken;
-  }
-
-  private join(): Uint8Array {
-    return plainBytes(Buffer.concat([this.head, ...this.rest]));
   }
 }
 

@@ -1,0 +1,203 @@
+/**
+ * Observes upstream members from outside, and traces what detcd's own members report themselves:
+ *
+ *     send, deliver, drop   the Raft messages on the peer port, in place of the TCP segments that carry them
+ *     vote                  a MsgVote (for the sender itself), or a MsgVoteResp that grants one
+ *     append                the entries that a member writes to its WAL
+ *     commit                of a leader: the commit index in its messages. Of a follower: the index that the
+ *                           leader has announced to it, as far as the follower has acknowledged the log
+ *
+ * A member's commit index is therefore a lower bound, and stays 0 in a cluster of one. Observing changes nothing
+ * in the run.
+ */
+import { ProtobufError, ProtobufReader } from '../../../../core/base/protobuf.ts';
+import type { Entry } from '../../../../core/raft/entry.ts';
+import {
+  type Message,
+  messageCommit,
+  messageEntries,
+  messageIndex,
+  messageLogTerm,
+  messageReject,
+  messageRejectHint,
+  MessageType,
+} from '../../../../core/raft/message.ts';
+import { ByteFeed, type FrameReader } from '../../../../core/raft/peer_streams.ts';
+import { readEntry } from '../../../../core/raft/wire.ts';
+import { frameLength, lengthFieldBytes, parseRecord, RecordType } from '../../../../core/storage/wal/record.ts';
+import type { ProcessHost } from '../../../run/process.ts';
+import type { World } from '../../../run/world.ts';
+import { Kind } from '../../../trace/kinds.ts';
+import type { CarriedMessage, ConnectionEnd, TcpPath } from '../../../world/tcp_segment.ts';
+import type { Invariants } from '../invariants.ts';
+import { PeerConnection, type PeerMessage, SeenIds } from './peer_connection.ts';
+import { PeerInvariants } from './peer_invariants.ts';
+
+const peerPort = 2380;
+
+/** The peer traffic and the logs of one cluster. */
+export class PeerTraffic {
+  private readonly invariants: PeerInvariants;
+  private readonly ids = new SeenIds();
+  private readonly connections = new WeakMap<TcpPath, PeerConnection>();
+  /** By machine: its latest process. */
+  private readonly members = new Map<number, ObservedMember>();
+
+  /** Reports violations to `invariants`. */
+  constructor(world: World, invariants: Invariants) {
+    this.invariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine));
+  }
+
+  /** Observes a member's process. Call it at each start, before the process runs. */
+  attach(host: ProcessHost): void {
+    const { number } = host.machine;
+    const member = new ObservedMember(host, this.members.get(number)?.terms ?? []);
+    this.members.set(number, member);
+    host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes);
+    host.files.onWrite = (path, offsetBytes, bytes) => member.onFileWrite(path, offsetBytes, bytes);
+  }
+
+  /** The highest index that the machine's latest process is known to have committed, or 0. */
+  commitIndexOf(machine: number): number {
+    return this.members.get(machine)?.commitIndex ?? 0;
+  }
+
+  /** The index of the last entry that the machine has written to its WAL, or 0. */
+  lastIndexOf(machine: number): number {
+    return Math.max(0, (this.members.get(machine)?.terms.length ?? 0) - 1);
+  }
+
+  private decode(member: ObservedMember, sender: ConnectionEnd, bytes: Uint8Array) {
+    const { local, remote, isAccepted, path } = sender;
+    if ((isAccepted ? local : remote).port !== peerPort) return undefined;
+    const connection = this.connections.get(path) ?? new PeerConnection(this.ids);
+    this.connections.set(path, connection);
+    const found = connection.push(isAccepted ? 'server' : 'client', bytes);
+    for (const { message } of found) {
+      member.onSend(remote.machine, message);
+      this.invariants.onSend(local.machine, remote.machine, message);
+    }
+    return found.length === 0 ? undefined : found.map((each) => this.carried(remote.machine, each));
+  }
+
+  private carried(to: number, { message, snapshotBytes }: PeerMessage): CarriedMessage {
+    const entries = messageEntries(message);
+    const { type, term } = message;
+    const commit = messageCommit(message);
+    return {
+      type,
+      details: [
+        term,
+        messageLogTerm(message),
+        messageIndex(message),
+        commit,
+        entries.length,
+        messageReject(message) ? 1 : 0,
+        messageRejectHint(message),
+        snapshotBytes + dataBytes(entries),
+      ],
+      onArrival: () => this.members.get(to)?.onCommitAnnounced(type, term, commit),
+    };
+  }
+}
+
+function dataBytes(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { data }) => sum + data.length, 0);
+}
+
+/** What one process of a member has revealed about itself. */
+class ObservedMember {
+  commitIndex = 0;
+  /** The terms of the entries that the machine has written, by index. Its next process continues the list. */
+  readonly terms: number[];
+  private readonly host: ProcessHost;
+  private voteTerm = 0;
+  /** What it has exchanged with the leader of the latest term. */
+  private following = { term: 0, announced: 0, matched: 0 };
+  /** The WAL file that it writes, and the offset at which its next write continues that file. */
+  private wal: { readonly path: string; readonly feed: ByteFeed; end: number } | null = null;
+  private written: Entry[] = [];
+
+  constructor(host: ProcessHost, terms: number[]) {
+    this.host = host;
+    this.terms = terms;
+  }
+
+  onSend(to: number, message: Message): void {
+    const { type, term } = message;
+    if (type === MessageType.vote) this.vote(term, this.host.machine.number);
+    else if (type === MessageType.voteResp && !message.reject) this.vote(term, to);
+    else if (type === MessageType.app || type === MessageType.heartbeat) this.commit(message.commit);
+    else if (type === MessageType.appResp || type === MessageType.heartbeatResp) {
+      const { following } = this;
+      if (term !== following.term) return;
+      if (type === MessageType.appResp && !message.reject)
+        following.matched = Math.max(following.matched, message.index);
+      this.commit(Math.min(following.announced, following.matched));
+    }
+  }
+
+  /** Called when a message reaches the member's machine. Only a leader's messages have a commit index. */
+  onCommitAnnounced(type: MessageType, term: number, commit: number): void {
+    if (commit === 0 || term < this.following.term) return;
+    if (term > this.following.term) this.following = { term, announced: 0, matched: 0 };
+    const { following } = this;
+    following.announced = Math.max(following.announced, commit);
+    // The commit index of a heartbeat never exceeds what the follower has acknowledged.
+    if (type === MessageType.heartbeat) following.matched = Math.max(following.matched, commit);
+  }
+
+  private vote(term: number, candidate: number): void {
+    if (term <= this.voteTerm) return;
+    this.voteTerm = term;
+    this.trace(Kind.vote, term, candidate);
+  }
+
+  private commit(index: number): void {
+    if (index <= this.commitIndex) return;
+    this.commitIndex = index;
+    this.trace(Kind.commit, index, this.terms[index] ?? 0);
+  }
+
+  /** etcd writes each WAL file in order, and starts at a record. A write may end in the middle of one. */
+  onFileWrite(path: string, offsetBytes: number, bytes: Uint8Array): void {
+    if (!path.endsWith('.wal')) return;
+    if (this.wal?.path !== path || this.wal.end !== offsetBytes)
+      this.wal = { path, end: offsetBytes, feed: new ByteFeed(readWal((entry) => this.written.push(entry))) };
+    this.wal.end += bytes.length;
+    this.wal.feed.push(new Uint8Array(bytes));
+    const entries = this.written.splice(0);
+    // An `append` event has one term and consecutive indexes.
+    for (let first = 0, next = 1; first < entries.length; next++) {
+      const { index, term } = entries[first] as Entry;
+      if (entries[next]?.term === term && entries[next]?.index === index + next - first) continue;
+      this.terms.length = index;
+      for (let at = first; at < next; at++) this.terms.push(term);
+      this.trace(Kind.append, index, next - first, term, dataBytes(entries.slice(first, next)));
+      first = next;
+    }
+  }
+
+  private trace(kind: number, ...values: [number, number, number?, number?]): void {
+    const { world, machine } = this.host;
+    world.trace.add(kind, machine.number, machine.cause, ...values);
+  }
+}
+
+/** Parses WAL frames, and passes on the entries. It ends at the first thing that is not a record. */
+function* readWal(onEntry: (entry: Entry) => unknown): FrameReader {
+  for (;;) {
+    const length = frameLength(yield lengthFieldBytes, 0);
+    if (length <= 0) return;
+    const frame = yield Math.ceil(length / lengthFieldBytes) * lengthFieldBytes;
+    const record = parseRecord(frame, 0, length);
+    if (record === null) return;
+    if (record.type !== RecordType.entry) continue;
+    try {
+      onEntry(readEntry(new ProtobufReader(frame, record.dataStart, record.dataEnd)));
+    } catch (error) {
+      if (error instanceof ProtobufError) return;
+      throw error;
+    }
+  }
+}
