@@ -13,3 +13,17 @@ export const etcdVersion = '3.4.23';
 export const clusterVersion = '3.4.0';
 /** The cluster version until every member's version is known. */
 export const minClusterVersion = '3.0.0';
+
+/** Encodes major and minor version as a number: 3.4.0 becomes 3004. Returns 0 for an invalid version. */
+export function releaseOf(text: string): number {
+  const [, major = 0, minor = 0] = /^v?(\d+)\.(\d+)\./.exec(text) ?? [];
+  return Number(major) * 1000 + Number(minor);
+}
+
+/** Formats the result of `releaseOf`: 3004 becomes 3.4. */
+export function formatRelease(release: number): string {
+  return `${Math.floor(release / 1000)}.${release % 1000}`;
+}
+
+/** The release that detcd implements, as `releaseOf` encodes it. */
+export const ownRelease = releaseOf(clusterVersion);

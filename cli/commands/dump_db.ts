@@ -198,7 +198,7 @@ const bucketFormatters: Readonly<Record<string, PairFormatter>> = {
   authUsers: (key, value) => `${quoted(key)}: ${formatFields(new ProtobufReader(value), user)}`,
   authRoles: (key, value) => `${quoted(key)}: ${formatFields(new ProtobufReader(value), role)}`,
   alarm: (key) => formatFields(new ProtobufReader(key), alarm),
-  cluster: (key, value) => `${plainKey(key)}: ${quoted(value)}`,
+  cluster: (key, value) => `${plainKey(key)}: ${jsonText(value, jsonBytesMax)}`,
   members: (key, value) => `${plainKey(key)}: ${jsonText(value, jsonBytesMax)}`,
   members_removed: (key, value) => `${plainKey(key)}: ${quoted(value)}`,
 };

@@ -5,6 +5,7 @@ import { fromText } from '../../core/base/bytes.ts';
 import { printError } from '../../core/serve/host/printing.ts';
 import type { Member } from '../../core/server/member.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
+import { formatRelease, releaseOf } from '../../core/version.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -100,11 +101,12 @@ function printOpened(members: readonly OpenedMember[]): void {
 // --- reporting the contents of a directory (--check)
 
 function asJson({ path, inspection: examined, directory }: ImportedMember): unknown {
-  const { wal, snaps, appliedIndex, members, faults } = examined;
+  const { wal, snaps, version, appliedIndex, members, faults } = examined;
   return {
     path,
     node: hexId(wal.node),
     cluster: hexId(wal.cluster),
+    version,
     members: members.map(hexId),
     hardState: { ...wal.hardState, vote: hexId(wal.hardState.vote) },
     appliedIndex,
@@ -116,10 +118,11 @@ function asJson({ path, inspection: examined, directory }: ImportedMember): unkn
 }
 
 function printFindings({ inspection: examined, directory }: ImportedMember): void {
-  const { wal, snaps, appliedIndex, members, faults } = examined;
+  const { wal, snaps, version, appliedIndex, members, faults } = examined;
   const style = styleFor(process.stdout);
   const { term, commit } = wal.hardState;
   print(style(`member ${hexId(wal.node)} of cluster ${hexId(wal.cluster)}`, 'bold'));
+  if (version !== null) print(`  version    etcd ${formatRelease(releaseOf(version))}`);
   const damage = wal.damage === null ? '' : `, ${wal.damage.verdict} damage in ${wal.damage.file}`;
   print(
     `  log        term ${term}, commit ${commit}, ${plural(wal.entries.length, 'entry', 'entries')}${damage}`,

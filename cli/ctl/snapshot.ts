@@ -18,6 +18,7 @@ import {
 import type { SnapshotResponse } from '../../core/api/maintenance.ts';
 import { snapshotRpc } from '../../core/api/rpcs.ts';
 import { type ByteString, equalBytes, toBytes } from '../../core/base/bytes.ts';
+import { databaseVersion } from '../../core/server/directory_version.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { readDatabase } from '../../core/storage/backend/database.ts';
 import { BackendError } from '../../core/storage/backend/page.ts';
@@ -25,6 +26,7 @@ import { hashBuckets } from '../../core/storage/backend/tree.ts';
 import { ConfigError } from '../../core/serve/config/errors.ts';
 import { readFlags } from '../../core/serve/config/flags.ts';
 import { serveConfigOf } from '../../core/serve/config/serve_config.ts';
+import { formatRelease, ownRelease, releaseOf } from '../../core/version.ts';
 import { type CtlClient, errorText } from './client.ts';
 import type { CtlCommand } from './command.ts';
 import { errorOf } from './connection.ts';
@@ -108,6 +110,7 @@ const restore: CtlCommand = {
     const database = checkedDatabase(readSnapshotFile(path), flags.isSet('skip-hash-check'));
     // Reject an invalid database before writing anything.
     statusOf(database);
+    rejectNewerDatabase(path, database);
     await restoreSnapshot({
       database,
       dataDirectory,
@@ -118,6 +121,17 @@ const restore: CtlCommand = {
     });
   },
 };
+
+/** Newer releases restore a database differently, and `serve` would refuse the result. */
+function rejectNewerDatabase(path: string, database: Uint8Array): void {
+  const release = releaseOf(databaseVersion(readDatabase(database).root) ?? '');
+  if (release <= ownRelease) return;
+  const found = formatRelease(release);
+  throw new CtlFailure(
+    ctlExit.error,
+    `${path} is a snapshot of etcd ${found}, but detcd restores only up to ${formatRelease(ownRelease)}: use \`etcdutl snapshot restore\` of etcd ${found}`,
+  );
+}
 
 export const snapshotCommands: readonly CtlCommand[] = [save, status, restore];
 

@@ -130,7 +130,7 @@ function raftRequest(data: Uint8Array): string {
 function requestField(reader: ProtobufReader): string {
   const kind = kvKinds[reader.field];
   if (kind !== undefined) return formatKvRequest(decodeRequest(kind, reader.bytes()) as RequestOp);
-  const known = requestSchema[reader.field];
+  const known = requestSchema[reader.field] ?? newerRequests[reader.field];
   if (known === undefined) return `unknown request: ${unknownField(reader)}`;
   const [name, fields] = known;
   const formatted = formatFields(reader.message(), fields);
@@ -336,6 +336,9 @@ function fieldFormatOf({ name, type }: NamedField): FieldFormat {
 const kvKinds: Readonly<Record<number, RequestOp['kind']>> = Object.fromEntries(
   (['range', 'put', 'delete_range', 'txn'] as const).map((kind) => [raftFields[kind].number, kind]),
 );
+
+/** The requests of newer releases that detcd's members have no schema for. */
+const newerRequests: typeof requestSchema = { 9900: ['downgrade version test', { 1: ['ver', 'text'] }] };
 
 /** The name and format of every other request, by field number. */
 const requestSchema: Readonly<Record<number, readonly [name: string, fields: MessageFormat]>> =

@@ -3,11 +3,12 @@
  * cluster. Several directories must cover every member of one cluster exactly once.
  */
 import { type ByteString, equalBytes, fromText, toText } from '../../core/base/bytes.ts';
-import { type NodeId, NodeIdTable } from '../../core/base/ids.ts';
+import { NodeIdTable } from '../../core/base/ids.ts';
 import { type Disk, DiskError } from '../../core/ports.ts';
 import { EntryType } from '../../core/raft/entry.ts';
 import { asV2, ConfChangeType } from '../../core/raft/membership.ts';
 import { confChangeOf } from '../../core/raft/wire.ts';
+import { directoryVersion } from '../../core/server/directory_version.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { readDatabase } from '../../core/storage/backend/database.ts';
 import { BackendError } from '../../core/storage/backend/page.ts';
@@ -21,6 +22,7 @@ import { WalError } from '../../core/storage/wal/record.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
 import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
+import { releaseOf } from '../../core/version.ts';
 import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/world.ts';
 import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
 import { type DumpedSnap, dumpSnaps, dumpWal, findMember, type WalDump } from './member_files.ts';
@@ -216,6 +218,8 @@ const bytesMax = 256 * 1024 * 1024;
 interface DirectoryInspection {
   readonly wal: WalDump;
   readonly snaps: readonly DumpedSnap[];
+  /** The etcd version that the directory needs, such as `3.7.0`, or null if it names none. */
+  readonly version: string | null;
   /** The database's consistent index, or null if there is no readable database. */
   readonly appliedIndex: number | null;
   /** The voters and learners as of the WAL's commit index. */
@@ -230,7 +234,12 @@ export function inspectDirectory(disk: Disk): DirectoryInspection {
   const snaps = dumpSnaps(disk, snapDirectory, wal);
   const faults: string[] = [];
   const newest = snaps.filter(({ status }) => status === 'valid').at(-1);
-  const mark = newest === undefined ? noSnapshot : (parseSnapName(newest.name) ?? noSnapshot);
+  const version = directoryVersion(disk);
+  const needsSnapFile = releaseOf(version ?? '') < snapFilesUnusedSince;
+  const mark =
+    (needsSnapFile
+      ? parseSnapName(newest?.name ?? '')
+      : wal.snapshots.findLast(({ index }) => index <= wal.hardState.commit)) ?? noSnapshot;
   try {
     verifyWal(disk, walDirectory, mark);
   } catch (error) {
@@ -249,21 +258,43 @@ export function inspectDirectory(disk: Disk): DirectoryInspection {
       `the database has applied index ${appliedIndex}, but the snapshot is at index ${mark.index} and its .snap.db file is missing`,
     );
   }
-  return { wal, snaps, appliedIndex, members: membersOf(disk, wal, newest?.name), faults };
+  const base =
+    !needsSnapFile && appliedIndex !== null && appliedIndex >= mark.index
+      ? membersInDatabase(disk, appliedIndex)
+      : membersInSnapshot(disk, newest?.name);
+  return { wal, snaps, version, appliedIndex, members: membersOf(base, wal), faults };
 }
 
-/** Returns the snapshot's members, updated by the committed membership changes after it. */
-function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): readonly bigint[] {
+/** Since 3.7, a member starts from the WAL's record of a snapshot, and takes the members from its database. */
+const snapFilesUnusedSince = releaseOf('3.7.0');
+
+/** The voters and learners after the entry at `index`. */
+interface MembersAt {
+  readonly index: number;
+  readonly ids: readonly bigint[];
+}
+
+function membersInSnapshot(disk: Disk, name: string | undefined): MembersAt {
+  if (name === undefined) return { index: 0, ids: [] };
   const ids = new NodeIdTable();
-  const members = new Set<NodeId>();
-  let from = 0;
-  if (snapshot !== undefined) {
-    const { index, confState } = new Snapshotter(disk, snapDirectory, new Publisher(disk, 0), ids).load(
-      snapshot,
-    ).metadata;
-    for (const member of [...confState.voters, ...confState.learners]) members.add(member);
-    from = index;
-  }
+  const snapshotter = new Snapshotter(disk, snapDirectory, new Publisher(disk, 0), ids);
+  const { index, confState } = snapshotter.load(name).metadata;
+  return { index, ids: [...confState.voters, ...confState.learners].map((id) => ids.foreign(id)) };
+}
+
+function membersInDatabase(disk: Disk, index: number): MembersAt {
+  const { root } = readDatabase(disk.read(dbPath, 0, disk.sizeBytes(dbPath)));
+  const cursor = root.bucket(Buckets.members)?.cursor();
+  const ids: bigint[] = [];
+  for (let more = cursor?.first() ?? false; more; more = cursor?.next() ?? false)
+    if (/^[0-9a-f]{1,16}$/.test(cursor?.key ?? '')) ids.push(BigInt(`0x${cursor?.key}`));
+  return { index, ids };
+}
+
+/** Updates the members with the committed membership changes that follow. */
+function membersOf({ index: from, ids: first }: MembersAt, wal: WalDump): readonly bigint[] {
+  const ids = new NodeIdTable();
+  const members = new Set(first.map((id) => ids.local(id)));
   for (const { entry, replaced } of wal.entries) {
     const { index, type } = entry;
     if (replaced || type === EntryType.normal || index <= from || index > wal.hardState.commit) continue;

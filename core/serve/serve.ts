@@ -1,7 +1,7 @@
 /**
  * Assembles a real member for `detcd serve`. Startup proceeds in this order:
  *
- * 1. Create and lock the data directory.
+ * 1. Check that the data directory is not from a newer etcd, then create and lock it.
  * 2. Load TLS files and determine the member's id from its WAL, its flags or the cluster it joins.
  * 3. Listen on the peer URLs, then on the client URLs.
  * 4. Recover from disk and start Raft.
@@ -9,13 +9,15 @@
  *
  * If a step fails, the resources of all earlier steps are released.
  */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
 import { useLongCopies } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
 import { nsPerSecond } from '../limits.ts';
 import { type Clock, DiskError } from '../ports.ts';
+import { directoryVersion } from '../server/directory_version.ts';
 import { JwtTokens, SimpleTokens, type TokenProvider } from '../store/auth/tokens.ts';
+import { formatRelease, ownRelease, releaseOf } from '../version.ts';
 import { ConfigError, reasonOf } from './config/errors.ts';
 import { type JoinedCluster, memberConfigOf } from './config/member_config.ts';
 import type { ServeConfig } from './config/serve_config.ts';
@@ -99,6 +101,7 @@ export class RunningMember {
 export async function serve(config: ServeConfig, options: ServeOptions): Promise<RunningMember> {
   useLongCopies(bufferCopies);
   const tokens = tokensOf(config);
+  rejectNewerDirectory(config.dataDirectory);
   makeDataDirectory(config.dataDirectory);
   const lock = DataLock.take(config.dataDirectory);
   let host: MemberHost | null = null;
@@ -169,6 +172,16 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
 function isAlone({ state, config }: MemberHost): boolean {
   const members = state?.membership.list() ?? [];
   return !config.joins && config.initialMembers.length <= 1 && members.length <= 1;
+}
+
+/** Runs before anything is written, because even the lock file and the WAL's repair would be changes. */
+function rejectNewerDirectory(path: string): void {
+  const release = releaseOf((existsSync(path) ? directoryVersion(new ReadOnlyDisk(path)) : null) ?? '');
+  if (release <= ownRelease) return;
+  const [found, own] = [formatRelease(release), formatRelease(ownRelease)];
+  throw new ConfigError(
+    `--data-dir: ${path} belongs to etcd ${found}, but this server implements etcd ${own} and does not downgrade it. The directory is unchanged: start etcd ${found} on it`,
+  );
 }
 
 function makeDataDirectory(path: string): void {

@@ -33,7 +33,7 @@ import { Publisher, type SnapError, Snapshotter } from '../storage/snap/snapshot
 import { WalError } from '../storage/wal/record.ts';
 import { noSnapshot, openWal, type RecoveredWal, validSnapshots } from '../storage/wal/recover.ts';
 import { Wal, walExists, type WalOptions } from '../storage/wal/wal.ts';
-import { clusterVersion } from '../version.ts';
+import { clusterVersion, ownRelease, releaseOf } from '../version.ts';
 import type { MemberConfig } from './config.ts';
 import {
   type EtcdPorts,
@@ -228,14 +228,8 @@ function rejectDowngrade(backend: Backend): void {
   const stored = tx.get(Buckets.cluster, clusterVersionName);
   backend.unlock();
   const found = stored === undefined ? '' : toText(fromBytes(stored));
-  if (releaseOf(found) <= releaseOf(clusterVersion)) return;
+  if (releaseOf(found) <= ownRelease) return;
   throw new BackendError('newerVersion', -1, `a cluster of version ${clusterVersion} at most`, found, dbPath);
-}
-
-/** Encodes major and minor version as a number: 3.4.0 becomes 3004. Returns 0 for an invalid version. */
-function releaseOf(text: string): number {
-  const [, major = 0, minor = 0] = /^(\d+)\.(\d+)\./.exec(text) ?? [];
-  return Number(major) * 1000 + Number(minor);
 }
 
 /**

@@ -359,7 +359,8 @@ const scratch = new ProtobufWriter();
 
 /**
  * Decodes a value, and returns null unless re-encoding it gives the same bytes. This detects a corrupted
- * record type, since protobuf would otherwise parse the bytes as the wrong type without an error.
+ * record type, since protobuf would otherwise parse the bytes as the wrong type without an error. A number
+ * that is 0 may be absent, because etcd 3.7 omits the fields that it has not set.
  */
 export function decodedExactly<Value>(
   read: (reader: ProtobufReader) => Value,
@@ -370,11 +371,27 @@ export function decodedExactly<Value>(
     const value = read(new ProtobufReader(bytes));
     scratch.reset();
     write(scratch, value);
-    return equalBytes(bytes, scratch.written, scratch.length) ? value : null;
+    const isExact =
+      equalBytes(bytes, scratch.written, scratch.length) || lacksOnlyZeros(bytes, scratch.finish());
+    return isExact ? value : null;
   } catch (error) {
     if (error instanceof ProtobufError) return null;
     throw error;
   }
+}
+
+/** Whether `bytes` is the message `full` without some of its varint fields that are 0. */
+function lacksOnlyZeros(bytes: Uint8Array, full: Uint8Array): boolean {
+  const reader = new ProtobufReader(full);
+  let at = 0;
+  for (let start = 0; reader.next(); start = reader.position) {
+    reader.skip();
+    const field = full.subarray(start, reader.position);
+    const isZero = field.length === 2 && ((field[0] as number) & 7) === 0 && field[1] === 0;
+    if (equalBytes(bytes.subarray(at, at + field.length), field)) at += field.length;
+    else if (!isZero) return false;
+  }
+  return at === bytes.length;
 }
 
 // --- errors
