@@ -60,7 +60,8 @@ function ignoreDamage(read: () => unknown): void {
   try {
     read();
   } catch (error) {
-    if (![BackendError, DiskError, WalError, ProtobufError].some((type) => error instanceof type)) throw error;
+    if (![BackendError, DiskError, WalError, ProtobufError].some((type) => error instanceof type))
+      throw error;
   }
 }
 

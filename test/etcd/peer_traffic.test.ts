@@ -52,7 +52,9 @@ describe('a peer connection', () => {
     [...concatBytes(parts)].flatMap((byte) => connection.push(side, Uint8Array.of(byte)));
 
   it('decodes both streams, after a request that was refused, wherever the bytes are split', () => {
-    const messages = [append(2, [4, 1], 3, 2), append(2, [5, 2], 5, 2, 2)].map((each) => addressed(1, 2, each));
+    const messages = [append(2, [4, 1], 3, 2), append(2, [5, 2], 5, 2, 2)].map((each) =>
+      addressed(1, 2, each),
+    );
     for (const [path, encoder] of [
       ['msgapp', new AppendEncoder(ids)],
       ['message', new MessageEncoder(ids)],
@@ -85,7 +87,11 @@ describe('a peer connection', () => {
   });
 
   it('ignores what is not the protocol', () => {
-    for (const bytes of [ascii('\x16\x03\x01 hello\n'), post(Uint8Array.of(8, 3, 0xff)), new Uint8Array(9000)])
+    for (const bytes of [
+      ascii('\x16\x03\x01 hello\n'),
+      post(Uint8Array.of(8, 3, 0xff)),
+      new Uint8Array(9000),
+    ])
       expect(new PeerConnection(new SeenIds()).push('client', bytes)).toEqual([]);
   });
 });
@@ -93,7 +99,11 @@ describe('a peer connection', () => {
 /** Three observed machines that listen on the peer port. */
 function cluster() {
   const lanes = [0, 1, 2, 3].map((id) => ({ id, kind: 'machine' as const, name: `n${id}` }));
-  const world = new World('peers', { lanes, dns: new Dns(), sizes: { machines: 3, clients: 0 } }, defaultLinks);
+  const world = new World(
+    'peers',
+    { lanes, dns: new Dns(), sizes: { machines: 3, clients: 0 } },
+    defaultLinks,
+  );
   const invariants = new Invariants(3, (member) => world.nameOf(member));
   const traffic = new PeerTraffic(world, invariants);
   const hosts: ProcessHost[] = [];
@@ -116,18 +126,23 @@ function cluster() {
   };
   const write = (socket: TcpSocket, ...messages: object[]): void => {
     const [from, to] = [socket.local.machine, socket.remote.machine];
-    socket.write(concatBytes(messages.map((each) => post(encodePeerMessage(addressed(from, to, each), ids)))));
+    socket.write(
+      concatBytes(messages.map((each) => post(encodePeerMessage(addressed(from, to, each), ids)))),
+    );
     wait();
   };
-  const send = (from: number, to: number, ...messages: object[]): void => write(connect(from, to), ...messages);
+  const send = (from: number, to: number, ...messages: object[]): void =>
+    write(connect(from, to), ...messages);
   const { trace } = world;
   const argumentsOf = (event: number, kind: KindName): number[] =>
     Array.from({ length: arityOfKind[Kind[kind]] as number }, (_, at) => trace.arg(event, at));
   /** Returns the lane and the arguments of each event of a kind. */
   const events = (kind: KindName) =>
     eventsOfKind(trace, kind).map((event) => [trace.lanes[event], ...argumentsOf(event, kind)]);
-  const raftEvents = (kind: KindName) => events(kind).filter(([, , type = 0]) => type < messageTypeNames.length);
-  const violations = () => invariants.violations.map(({ invariant, description }) => ({ invariant, ...description }));
+  const raftEvents = (kind: KindName) =>
+    events(kind).filter(([, , type = 0]) => type < messageTypeNames.length);
+  const violations = () =>
+    invariants.violations.map(({ invariant, description }) => ({ invariant, ...description }));
   return { world, traffic, hosts, connect, write, send, events, raftEvents, violations };
 }
 
@@ -157,7 +172,8 @@ describe('the trace', () => {
 
   it('has one vote for each term, and commits as far as a follower has acknowledged', () => {
     const { send, events } = cluster();
-    for (const to of [2, 3]) send(1, to, { type: MessageType.vote, term: 2, logTerm: 1, index: 3, context: '' });
+    for (const to of [2, 3])
+      send(1, to, { type: MessageType.vote, term: 2, logTerm: 1, index: 3, context: '' });
     send(2, 1, grant(2));
     send(3, 1, { ...grant(2), reject: true });
     send(1, 2, append(2, [3, 1], 5, 2));
@@ -197,7 +213,9 @@ describe('the invariants', () => {
     const { send, violations } = cluster();
     send(1, 3, heartbeat(2));
     send(2, 3, heartbeat(2));
-    expect(violations()).toMatchObject([{ invariant: 'electionSafety', fields: { first: 'n1', second: 'n2' } }]);
+    expect(violations()).toMatchObject([
+      { invariant: 'electionSafety', fields: { first: 'n1', second: 'n2' } },
+    ]);
   });
 
   it('detect two votes in a term', () => {
@@ -218,7 +236,9 @@ describe('the invariants', () => {
     const { send, violations } = cluster();
     send(1, 2, append(2, [3, 1], 3, 2, 2), append(2, [5, 2], 5));
     send(3, 2, append(3, [3, 1], 3, 3));
-    expect(violations()).toMatchObject([{ invariant: 'leaderCompleteness', fields: { member: 'n3', index: 4 } }]);
+    expect(violations()).toMatchObject([
+      { invariant: 'leaderCompleteness', fields: { member: 'n3', index: 4 } },
+    ]);
   });
 
   it('allow a leader to replace an uncommitted entry, and a deposed one to resend it', () => {

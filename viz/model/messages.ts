@@ -174,7 +174,8 @@ export function messageTable(
   for (let i = 0; i < rows; i++) {
     latest = Math.max(latest, table.endNs[i] as number);
     table.latestEndNs[i] = latest;
-    if (isOwn(table.types[i] as number)) table.groups[i] = ownGroupOf(isMember, table.from[i] as number, table.to[i] as number);
+    if (isOwn(table.types[i] as number))
+      table.groups[i] = ownGroupOf(isMember, table.from[i] as number, table.to[i] as number);
   }
   return { ...table, typicalFlightNs: typicalFlight(table) };
 }

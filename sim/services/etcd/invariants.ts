@@ -277,7 +277,14 @@ export class Invariants {
     termAt: LogReader,
     entry: readonly [index: number, term: number, duringTerm: number],
   ): void {
-    this.mustHold('leaderCompleteness', msg('raft/committed', 'committed'), leader, leaderTerm, termAt, entry);
+    this.mustHold(
+      'leaderCompleteness',
+      msg('raft/committed', 'committed'),
+      leader,
+      leaderTerm,
+      termAt,
+      entry,
+    );
   }
 
   private mustHold(

@@ -92,6 +92,10 @@ export class PeerInvariants {
     if (commit === undefined || commit.duringTerm >= leaderTerm) return;
     if (this.incomplete.has(`${leaderTerm}/${leader}`)) return;
     if (heldTerm !== commit.term) this.incomplete.add(`${leaderTerm}/${leader}`);
-    this.invariants.checkCommitted(leader, leaderTerm, () => heldTerm, [index, commit.term, commit.duringTerm]);
+    this.invariants.checkCommitted(leader, leaderTerm, () => heldTerm, [
+      index,
+      commit.term,
+      commit.duringTerm,
+    ]);
   }
 }

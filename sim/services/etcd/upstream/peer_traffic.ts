@@ -24,7 +24,12 @@ import {
 } from '../../../../core/raft/message.ts';
 import { ByteFeed, type FrameReader } from '../../../../core/raft/peer_streams.ts';
 import { readEntry } from '../../../../core/raft/wire.ts';
-import { frameLength, lengthFieldBytes, parseRecord, RecordType } from '../../../../core/storage/wal/record.ts';
+import {
+  frameLength,
+  lengthFieldBytes,
+  parseRecord,
+  RecordType,
+} from '../../../../core/storage/wal/record.ts';
 import type { ProcessHost } from '../../../run/process.ts';
 import type { World } from '../../../run/world.ts';
 import { Kind } from '../../../trace/kinds.ts';
