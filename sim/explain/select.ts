@@ -447,8 +447,7 @@ class Selector {
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
     // Without evidence, a property is likely to be about the state that the last events describe.
     if (this.evidence.size === 0)
-      for (const event of this.actions.filter(isServiceEvent).slice(-2))
-        this.nominate(event, Score.last);
+      for (const event of this.actions.filter(isServiceEvent).slice(-2)) this.nominate(event, Score.last);
     // The first changes after a fault are likely to be its doing.
     for (const event of events.slice(0, 2))
       this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));

@@ -77,9 +77,7 @@ export interface RecordedCall extends Moment {
 
 /** What a property read: the lines of a log topic, a file, or the result of a SQL query. */
 export type StateRead =
-  | { readonly topic: string }
-  | { readonly lane: number; readonly path: string }
-  | { readonly sql: string };
+  { readonly topic: string } | { readonly lane: number; readonly path: string } | { readonly sql: string };
 
 /** Something that a service reported. */
 interface RecordedServiceEvent extends Moment {

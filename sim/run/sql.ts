@@ -87,9 +87,18 @@ export class SqlSession {
     } else {
       const text = trace.string(JSON.stringify({ description, transaction }));
       world.counts.operations[status]++;
-      trace.add(Kind.return, machine.number, event, trace.arg(event, 0), statusNames.indexOf(status), 0, text);
+      trace.add(
+        Kind.return,
+        machine.number,
+        event,
+        trace.arg(event, 0),
+        statusNames.indexOf(status),
+        0,
+        text,
+      );
     }
-    if (call !== undefined) world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
+    if (call !== undefined)
+      world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
   }
 
   /** Call it after a statement that leaves no transaction open. The next statement starts a new one. */

@@ -62,6 +62,8 @@ export function formatSqlResult({ summary, columns, rows, rowCount, error }: Sql
 /** Formats the rest of a result: an error's detail, or one JSON object per row. */
 export function formatSqlBody({ columns = [], rows, error }: SqlResult): string {
   if (error !== undefined) return error.detail ?? '';
-  const objects = rows.map((row) => Object.fromEntries(row.map((value, at) => [columns[at] ?? at + 1, value])));
+  const objects = rows.map((row) =>
+    Object.fromEntries(row.map((value, at) => [columns[at] ?? at + 1, value])),
+  );
   return objects.map((each) => JSON.stringify(each)).join('\n');
 }

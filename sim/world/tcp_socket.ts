@@ -14,7 +14,15 @@ import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
 import type { PortTable, SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
-import type { ConnectionTap, Segmentation, SegmentDecoder, TcpHost, TcpOwner, TcpPath, TcpSegment } from './tcp_segment.ts';
+import type {
+  ConnectionTap,
+  Segmentation,
+  SegmentDecoder,
+  TcpHost,
+  TcpOwner,
+  TcpPath,
+  TcpSegment,
+} from './tcp_segment.ts';
 
 /** Why a connection failed. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';

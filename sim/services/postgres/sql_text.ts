@@ -58,7 +58,7 @@ export const quoteName = (name: string): string => `"${name.replaceAll('"', '""'
 export function withParameters(sql: string, values: readonly (string | null)[]): string {
   if (values.length === 0) return sql;
   let result = '';
-  for (let at = 0; at < sql.length; ) {
+  for (let at = 0; at < sql.length;) {
     const { text } = tokenAt(sql, at);
     const value = /^\$\d+$/.test(text) ? values[Number(text.slice(1)) - 1] : undefined;
     at += text.length;
@@ -94,7 +94,8 @@ export function splitScript(sql: string): ScriptStatement[] {
       advance(at + first.text.length);
       continue;
     }
-    const { end, words } = first.text === '\\' ? { end: endOfLine(sql, at), words: '' } : scanStatement(sql, at);
+    const { end, words } =
+      first.text === '\\' ? { end: endOfLine(sql, at), words: '' } : scanStatement(sql, at);
     const statement = { line, text: advance(end).trimEnd() };
     if (!/^copy .* from stdin /.test(words)) {
       statements.push(statement);

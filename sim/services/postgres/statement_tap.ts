@@ -170,7 +170,8 @@ export class StatementTap implements ConnectionTap {
       return;
     }
     const fields = new Map<string, string>();
-    for (let name = message.string(); name !== ''; name = message.string()) fields.set(name, message.string());
+    for (let name = message.string(); name !== ''; name = message.string())
+      fields.set(name, message.string());
     const user = fields.get('user') ?? '';
     this.state = 'started';
     this.execute(batch, portalOf(`connect to ${fields.get('database') ?? user} as ${user}`), message, true);
@@ -297,7 +298,10 @@ function textOf(value: Buffer | null, format: number, type: number | undefined):
     return String(value.readIntBE(0, value.length));
   if (type === TypeOid.float8 && value.length === 8) return String(value.readDoubleBE());
   if (type === TypeOid.bool) return value[0] === 0 ? 'f' : 't';
-  if (type === TypeOid.uuid) return start.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  if (type === TypeOid.uuid)
+    return start.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
   // The binary format of the string types is their text.
-  return start.every((byte) => byte >= 0x20 && byte < 0x7f) ? start.toString() : `\\x${start.toString('hex')}`;
+  return start.every((byte) => byte >= 0x20 && byte < 0x7f)
+    ? start.toString()
+    : `\\x${start.toString('hex')}`;
 }

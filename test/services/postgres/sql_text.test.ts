@@ -19,7 +19,8 @@ describe('splitting a script', () => {
   });
 
   it("finds each statement's line, and the data and commands of a dump", () => {
-    const dump = '-- a dump\n\\restrict x\n\nCOPY public.t (a, b) FROM stdin;\n1\ta;b\n\\.\n\n/* c */ select\n1;;';
+    const dump =
+      '-- a dump\n\\restrict x\n\nCOPY public.t (a, b) FROM stdin;\n1\ta;b\n\\.\n\n/* c */ select\n1;;';
     expect(splitScript(dump)).toEqual([
       { line: 2, text: '\\restrict x' },
       { line: 4, text: 'COPY public.t (a, b) FROM stdin;', copyData: '1\ta;b\n' },
