@@ -7,7 +7,7 @@ import { WebSocket } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
 import { runSimTest } from '../../../sim/api/sim_test.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
-import { binaryOf, engines } from '../../../tools/engines.mjs';
+import { binaryOf, engines } from '../../../tools/js_engines.mjs';
 import { detcdIn } from '../../cli/run_here.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';

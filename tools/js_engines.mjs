@@ -1,4 +1,4 @@
-// `node tools/engines.mjs [FOLDER]`: checks that simulations are identical in other JavaScript engines, by
+// `node tools/js_engines.mjs [FOLDER]`: checks that simulations are identical in other JavaScript engines, by
 // comparing their trace digests with those in test/etcd/testdata/digests.json. The engines are installed from
 // npm into FOLDER (default: a folder in the temporary directory, kept between runs).
 import { spawnSync } from 'node:child_process';

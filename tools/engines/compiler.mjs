@@ -1,0 +1,155 @@
+// Compiles C for the POSIX runtime with Emscripten's clang and C library, but none of its JavaScript.
+//
+// `configure` scripts and makefiles get the compiler as a shell script, `wasm-cc`, on their PATH. So the flags
+// that they record in a program contain no path of the machine that built it.
+import { execFileSync } from 'node:child_process';
+import { accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
+import { BuildError, stage } from './stage.mjs';
+
+const emscriptenVersion = '4.0.9';
+
+/** Warnings in third-party code are of no use here. */
+const flags = [...targetFlags, '-w'];
+
+/** Debian keeps zic in /usr/sbin, which only root has on its PATH. */
+const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'];
+
+function findTool(name) {
+  return searchPath.map((directory) => join(directory, name)).find(isExecutable);
+}
+
+function isExecutable(path) {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Throws a `BuildError` that lists those of `names` that are not on the PATH. */
+export function requireTools(names) {
+  const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
+  if (missing.length === 0) return;
+  throw new BuildError(
+    `The build needs these programs on the PATH: ${missing.join(', ')}. docs/how-to/engines.md explains how to install them.`,
+  );
+}
+
+/** Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once. */
+export async function createCompiler(jobs) {
+  const config = (name) => execFileSync('em-config', [name], { encoding: 'utf8' }).trim();
+  const emscripten = config('EMSCRIPTEN_ROOT');
+  const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8'));
+  if (version !== emscriptenVersion)
+    throw new BuildError(
+      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. docs/how-to/engines.md explains how to install it.`,
+    );
+  const llvm = config('LLVM_ROOT');
+  const sysroot = join(config('CACHE'), 'sysroot');
+  const libraries = join(sysroot, 'lib', 'wasm32-emscripten');
+  const inputs = [emscriptenVersion, flags, llvm, sysroot, systemLibraries];
+  const bin = await stage({ name: 'compiler', title: 'Preparing the compiler', inputs }, async (step) => {
+    await step.run('embuilder', ['build', ...systemLibraries]);
+    // What the C library imports is not an error when `configure` links a test program. Anything else is.
+    const archives = ['libc.a', 'libcompiler_rt.a'].map((name) => join(libraries, name));
+    const nm = (flag) => step.run(join(llvm, 'llvm-nm'), [flag, '--just-symbol-name', ...archives]);
+    const imports = join(step.directory, 'imports.txt');
+    writeFileSync(imports, await nm('--undefined-only'));
+    for (const tool of ['llvm-ar', 'llvm-nm', 'llvm-ranlib']) {
+      rmSync(join(step.directory, tool), { force: true });
+      symlinkSync(join(llvm, tool), join(step.directory, tool));
+    }
+    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`].map((word) => `'${word}'`).join(' ');
+    const script = `#!/bin/sh
+for argument; do
+  case $argument in -c | -E | -MM | --version) exec ${clang} "$@" ;; esac
+done
+exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
+  -Wl,--no-entry,--export-if-defined=main,--export-if-defined=__main_argc_argv '-Wl,--allow-undefined-file=${imports}'
+`;
+    writeFileSync(join(step.directory, 'wasm-cc'), script, { mode: 0o755 });
+  });
+  return new Compiler({ bin, llvm, binaryen: join(config('BINARYEN_ROOT'), 'bin'), emscripten, sysroot, jobs });
+}
+
+/** Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`. */
+export function cFiles(root, directory, except = []) {
+  return readdirSync(join(root, directory))
+    .filter((name) => name.endsWith('.c') && !except.includes(name))
+    .sort()
+    .map((name) => `${directory}/${name}`);
+}
+
+class Compiler {
+  /** What decides the compiler's output, as an input of stages. */
+  identity = [emscriptenVersion, flags];
+
+  constructor({ bin, llvm, binaryen, emscripten, sysroot, jobs }) {
+    this.jobs = jobs;
+    this.emscripten = emscripten;
+    this.sysroot = sysroot;
+    this.pathOf = (tool) => join(tool === 'wasm-opt' ? binaryen : llvm, tool);
+    this.env = {
+      PATH: [bin, ...searchPath].join(delimiter),
+      LC_ALL: 'C',
+      // Keeps the time of the build out of the programs.
+      SOURCE_DATE_EPOCH: '0',
+      CC: 'wasm-cc',
+      AR: 'llvm-ar',
+      RANLIB: 'llvm-ranlib',
+    };
+  }
+
+  /** Runs make, and counts the files that it compiles. */
+  async make(step, args, cwd = step.directory) {
+    let count = 0;
+    const onOutput = (text) => {
+      count += text.match(/^wasm-cc .* -c /gm)?.length ?? 0;
+      step.progress = `${count} files`;
+    };
+    await step.run('make', [`-j${this.jobs}`, ...args], { cwd, env: this.env, onOutput });
+  }
+
+  /**
+   * Compiles each unit `{ file, object, flags }`. `file` is relative to `root`, and `object` to the stage.
+   * An object that an interrupted build left is kept.
+   */
+  async compile(step, root, units) {
+    const queue = [...units];
+    const work = async () => {
+      for (let unit; (unit = queue.shift()) !== undefined; ) {
+        step.progress = `${units.length - queue.length} of ${units.length} files`;
+        const object = join(step.directory, unit.object);
+        if (existsSync(object)) continue;
+        mkdirSync(dirname(object), { recursive: true });
+        const args = ['-O1', ...unit.flags, '-c', unit.file, '-o', object];
+        await step.run('wasm-cc', args, { cwd: root, env: this.env }).catch((error) => {
+          queue.length = 0;
+          throw error;
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: this.jobs }, work));
+  }
+
+  /** Compiles `groups` of `{ files, flags }` into the stage's static library `name`. Returns each group's objects. */
+  async library(step, root, name, groups) {
+    const units = groups.map(({ files, flags }) =>
+      files.map((file) => ({ file, flags, object: `${name}.objects/${file.replace(/\.c$/, '.o')}` })),
+    );
+    await this.compile(step, root, units.flat());
+    const objects = units.map((group) => group.map((unit) => unit.object));
+    rmSync(join(step.directory, name), { force: true });
+    await step.run('llvm-ar', ['qcs', name, ...objects.flat()], { env: this.env });
+    return objects;
+  }
+
+  /** Returns the names of the global symbols that object files define. */
+  async symbols(step, objects) {
+    const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], { env: this.env });
+    return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => name);
+  }
+}

@@ -1,0 +1,121 @@
+// The build cache, and how a build runs its tools.
+//
+// A build is a chain of stages. A stage is a directory in the cache, named after a hash of its inputs, which
+// include the directories of the stages before it. So a change repeats only the stages after it: a new C shim
+// links the engine again, but compiles nothing. A stage counts only once its marker file exists, and an
+// interrupted stage continues in the same directory.
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { basename, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** An error that the user can fix. The command prints its message without a stack trace. */
+export class BuildError extends Error {}
+
+/** The directory of all stages. */
+export const stagesDirectory = join(
+  process.env.DETCD_CACHE_DIR || join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'detcd'),
+  'engines',
+  'stages',
+);
+
+/** Returns the SHA-256 of a string or of bytes, in hexadecimal. */
+export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
+
+/**
+ * Returns the directory of a stage, after calling `build(step)` to fill it unless the cache has it. `inputs`
+ * is JSON data, and must change whenever the result would. `title` describes the stage to the user.
+ */
+export async function stage({ name, title, inputs }, build) {
+  const directory = join(stagesDirectory, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
+  const marker = join(directory, '.complete');
+  if (existsSync(marker)) return directory;
+  mkdirSync(directory, { recursive: true });
+  const unlock = await lock(`${directory}.lock`, title);
+  try {
+    if (existsSync(marker)) return directory;
+    const step = new Step(directory, title);
+    await build(step).finally(() => step.stop());
+    writeFileSync(marker, '');
+    console.log(`${title}: done in ${step.seconds()} s`);
+    return directory;
+  } finally {
+    unlock();
+  }
+}
+
+/** Waits until no other live process builds the same stage. Returns the function that releases the lock. */
+async function lock(path, title) {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      writeFileSync(path, String(process.pid), { flag: 'wx' });
+      return () => rmSync(path, { force: true });
+    } catch (error) {
+      if (error.code !== 'EEXIST') throw error;
+    }
+    await sleep(1000);
+    const owner = existsSync(path) ? Number(readFileSync(path, 'utf8')) : undefined;
+    if (owner === undefined) continue;
+    if (!isAlive(owner)) rmSync(path, { force: true });
+    else if (attempt === 0) console.log(`${title}: waiting for process ${owner}, which builds the same`);
+  }
+}
+
+function isAlive(pid) {
+  try {
+    return pid > 0 && process.kill(pid, 0);
+  } catch (error) {
+    return error.code === 'EPERM';
+  }
+}
+
+/** A stage while it is built. It runs commands, keeps their output in a log and prints the progress. */
+class Step {
+  /** How far the stage is, such as `12 of 80 files`. It is printed at intervals. */
+  progress = 'running';
+  #startedMs = Date.now();
+  #timer;
+
+  constructor(directory, title) {
+    this.directory = directory;
+    this.title = title;
+    this.log = `${directory}.log`;
+    writeFileSync(this.log, '');
+    console.log(`${title} ...`);
+    this.#timer = setInterval(() => console.log(`${title}: ${this.progress}, ${this.seconds()} s`), 20_000);
+  }
+
+  seconds() {
+    return Math.round((Date.now() - this.#startedMs) / 1000);
+  }
+
+  stop() {
+    clearInterval(this.#timer);
+  }
+
+  /**
+   * Runs a command, by default in the stage's directory, and returns its standard output. `onOutput` receives
+   * that output as it arrives. Throws a `BuildError` with the end of the error output if the command fails.
+   */
+  run(command, args, { cwd = this.directory, env = process.env, onOutput } = {}) {
+    return new Promise((resolve, reject) => {
+      const child = spawn(command, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+      let output = '';
+      let errors = '';
+      child.stdout.setEncoding('utf8').on('data', (text) => {
+        output += text;
+        onOutput?.(text);
+      });
+      child.stderr.setEncoding('utf8').on('data', (text) => (errors += text));
+      child.on('error', (error) => reject(new BuildError(`Cannot run ${command}: ${error.message}`)));
+      child.on('close', (code) => {
+        appendFileSync(this.log, `$ ${command} ${args.join(' ')}\n${output}${errors}`);
+        if (code === 0) return resolve(output);
+        const end = (errors || output).trimEnd().split('\n').slice(-20).join('\n');
+        reject(new BuildError(`${this.title}: ${basename(command)} failed.\n${end}\nThe full log is ${this.log}`));
+      });
+    });
+  }
+}
