@@ -9,7 +9,8 @@
  *     request    the path and options of the request (default: GET /)
  *     verify     returns whether the package also had its side effect, given the run's final state
  */
-import { etcd, httpStub, redis } from 'detcd';
+import { fileURLToPath } from 'node:url';
+import { etcd, httpStub, node, postgres, redis } from 'detcd';
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
 const redisServer = () => ({ redis: redis({ members: 1 }) });
@@ -35,6 +36,15 @@ const httpClient = (name, program) => ({
   program,
   machines: api,
 });
+const database = { DATABASE_URL: 'postgres://shop:secret@db/shop' };
+const sqlClient = (packages, does, program, setup = []) => ({
+  packages,
+  does,
+  program,
+  machines: () => ({ db: postgres({ user: 'shop', password: 'secret', database: 'shop', setup }) }),
+  env: database,
+});
+const knexMigrations = node(fileURLToPath(new URL('programs/knex/migrate.cjs', import.meta.url)), { env: database });
 const fullStack = (packages, directory, build, server) => ({
   packages,
   does: 'the production server renders a page',
@@ -92,6 +102,18 @@ export const groups = {
     },
     { packages: ['mqtt', 'aedes'], does: 'a QoS 1 message through the broker', program: 'mqtt.mjs' },
     { packages: ['nodemailer', 'smtp-server'], does: 'a mail over STARTTLS', program: 'nodemailer.cjs' },
+  ],
+  'PostgreSQL clients': [
+    sqlClient(['pg'], 'a pool, SCRAM and parameters', 'pg.cjs'),
+    sqlClient(['postgres'], 'a pipelined transaction, LISTEN and NOTIFY', 'postgres.mjs'),
+    sqlClient(['knex'], 'migrations as the `setup`, and a transaction', 'knex/main.cjs', knexMigrations),
+    sqlClient(['drizzle-orm'], 'a transaction and a query', 'drizzle.mjs'),
+    sqlClient(['typeorm'], 'schema synchronization with two extensions, and a transaction', 'typeorm.cjs'),
+    {
+      ...sqlClient(['@prisma/client', '@prisma/adapter-pg'], 'an interactive transaction and a query'),
+      app: { directory: 'prisma', build: 'prisma generate', server: 'server.mjs' },
+    },
+    sqlClient(['pg-boss'], 'installs its schema, and sends and processes a job', 'pg_boss.mjs'),
   ],
   Loggers: [
     { packages: ['pino'], does: 'logs to stdout', program: 'pino.cjs', verify: logged },

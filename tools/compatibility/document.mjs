@@ -9,7 +9,7 @@ package, and a replay of the run has the same digest. Loggers and agents must al
 Other features of a package are not tested. A dash means that the package does not support that version of Node.
 
 Full-stack apps are built outside detcd, and only their production servers run in it. Clients for which detcd
-has no server, such as those of PostgreSQL, MongoDB and Kafka, are not listed.`;
+has no server, such as those of MySQL, MongoDB and Kafka, are not listed.`;
 
 const cells = { works: 'works', fails: '**fails**', unsupported: '-' };
 

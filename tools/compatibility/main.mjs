@@ -29,7 +29,15 @@ function build({ directory, build: command, server }, version) {
     const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(
       delimiter,
     );
-    const env = { ...process.env, PATH, NEXT_TELEMETRY_DISABLED: '1', ASTRO_TELEMETRY_DISABLED: '1' };
+    const env = {
+      ...process.env,
+      PATH,
+      NEXT_TELEMETRY_DISABLED: '1',
+      ASTRO_TELEMETRY_DISABLED: '1',
+      CHECKPOINT_DISABLE: '1',
+      // Prisma would download this program, which only its migrations need. Any existing file prevents that.
+      PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    };
     const { status, stdout, stderr } = spawnSync(command, { cwd, env, shell: true, encoding: 'utf8' });
     if (status !== 0) fail(`\`${command}\` failed in ${cwd}:\n${stdout}${stderr}`);
     writeFileSync(stamp, '');

@@ -3,7 +3,9 @@
  */
 import real from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
-import type { FileEntry, LowerLayer } from '../../world/disk/inodes.ts';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
+import { type FileEntry, inodeOf, type LowerLayer } from '../../world/disk/inodes.ts';
+import type { Node } from '../../world/disk/names.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
 export const isWithin = (path: string, ancestor: string): boolean =>
@@ -88,4 +90,22 @@ export class Mounts implements LowerLayer {
       text,
     );
   }
+}
+
+/**
+ * Returns the real files and directories that the Node programs of a machine have looked up. The modules of
+ * installed packages are not among them, because the loader reads those directly.
+ */
+export function realPathsUsedOn({ root }: VirtualDisk): string[] {
+  const paths: string[] = [];
+  const layers = new Set<LowerLayer | undefined>();
+  const visit = (node: Node): void => {
+    const { lowerFile, lowerDirectory } = inodeOf(node);
+    layers.add(lowerFile?.layer);
+    paths.push((lowerFile ?? lowerDirectory)?.path ?? '');
+    if (node.kind === 'directory') for (const child of node.live.values()) visit(child);
+  };
+  visit(root);
+  const mounts = [...layers].filter((layer) => layer instanceof Mounts);
+  return mounts.flatMap((each) => paths.flatMap((path) => each.realPathOf(path) ?? []));
 }

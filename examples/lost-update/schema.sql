@@ -1,0 +1,2 @@
+create table counter (n integer not null);
+insert into counter values (0);

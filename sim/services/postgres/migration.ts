@@ -1,0 +1,137 @@
+/**
+ * Runs the user's migration program as a step of the setup, in a run of its own that has only the server and
+ * the program, and no faults.
+ *
+ * Its result depends on the files that it reads, and those are known only afterwards. So the image is kept with
+ * the state of each real file and directory that the program looked up, and is used while they are unchanged.
+ * It is kept only in this thread, because installed packages are not among them.
+ */
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { nsPerSecond } from '../../../core/limits.ts';
+import { UsageError } from '../../base/input.ts';
+import { openRun, type Run } from '../../run/run.ts';
+import type { AnyService, Service } from '../../run/service.ts';
+import { contentHash } from '../../runtimes/node/disk_cache.ts';
+import { realPathsUsedOn } from '../../runtimes/node/files.ts';
+import { retireWorker } from '../../runtimes/node/session.ts';
+import { captureImage, type FileImage } from '../../runtimes/posix/file_image.ts';
+import { deterministic } from '../../world/guard.ts';
+import { Cluster } from './cluster.ts';
+import { privateSettings, type ServerOptions } from './server.ts';
+
+/** An image, and everything that determines it. */
+export interface PreparedImage {
+  readonly key: readonly string[];
+  /** Computes the image, or takes it from a cache. */
+  load(): FileImage;
+}
+
+interface Migrated {
+  readonly image: FileImage;
+  readonly hash: string;
+  /** The fingerprints of what the program read, by real path. */
+  readonly inputs: ReadonlyMap<string, string>;
+}
+
+const durationSeconds = 300;
+const dayNs = 86_400 * nsPerSecond;
+const linesShown = 8;
+/** Each takes about 25 MB. */
+const imagesMax = 4;
+const migrated = new Map<string, Migrated>();
+
+/** Returns the image after `program` has run against it. Throws UsageError unless it exits with code 0. */
+export function migrate(
+  name: string,
+  options: ServerOptions,
+  before: PreparedImage,
+  program: AnyService,
+): PreparedImage {
+  const key = [...before.key, JSON.stringify([name, program.kind, program.options])];
+  const id = contentHash(JSON.stringify(key));
+  let result = migrated.get(id);
+  if (result !== undefined && [...result.inputs].some(([path, known]) => fingerprintOf(path) !== known)) {
+    // The worker thread has the old text of the program's modules.
+    retireWorker();
+    result = undefined;
+  }
+  result ??= runProgram(name, options, before.load(), program);
+  // Without its options, one program could be mistaken for another.
+  if (program.options !== undefined) migrated.set(id, result);
+  for (const old of [...migrated.keys()].slice(0, -imagesMax)) migrated.delete(old);
+  const { image, hash } = result;
+  return { key: [...key, hash], load: () => image };
+}
+
+function runProgram(name: string, options: ServerOptions, image: FileImage, program: AnyService): Migrated {
+  const server: Service<Cluster> = {
+    kind: 'postgres',
+    members: 1,
+    create(context) {
+      const cluster = new Cluster(context, { ...options, image, lagMs: 0, forced: privateSettings });
+      return { state: cluster, isReady: () => cluster.isReady, dispose: () => cluster.dispose() };
+    },
+  };
+  const machine = `${name}-setup`;
+  const run = openRun({
+    seed: '1',
+    faultSchedule: [],
+    scenario: {
+      name: machine,
+      description: 'The setup of a database.',
+      machines: { [name]: server, [machine]: { ...program, members: 1 } },
+      clients: 0,
+      durationMs: 1000 * durationSeconds,
+      sometimes: [],
+    },
+  });
+  try {
+    return deterministic(() => runToExit(run, name, machine));
+  } finally {
+    run.dispose();
+  }
+}
+
+function runToExit(run: Run, name: string, machine: string): Migrated {
+  const { world } = run;
+  const { primary } = run.state.services[name] as Cluster;
+  for (const each of run.machines) each.clock.step(-dayNs);
+  const findExit = () => world.exits.find((exit) => exit.machine === machine);
+  world.run(world.faultsEndNs, () => findExit() !== undefined);
+  const code = findExit()?.code;
+  if (code !== 0) {
+    const problem =
+      code === undefined
+        ? `has not exited after ${durationSeconds} s of virtual time. Close its connections when it is done`
+        : `exited with code ${code}`;
+    throw new UsageError([`machines.${name}: the \`setup\` program ${problem}.`, ...reasonsOf(run, machine)].join('\n'));
+  }
+  const { spawned } = primary;
+  spawned.machine.terminate(-1);
+  world.run(world.scheduler.nowNs + dayNs, () => !spawned.isUp);
+  const image = captureImage(spawned.machine, '/data');
+  const hash = createHash('sha256');
+  for (const path of image.entries.keys()) hash.update(path).update(image.read(path));
+  const paths = run.disks.flatMap(realPathsUsedOn);
+  return { image, hash: hash.digest('hex'), inputs: new Map(paths.map((path) => [path, fingerprintOf(path)])) };
+}
+
+/** Returns the program's uncaught error with its line, or else its last output. */
+function reasonsOf({ world }: Run, machine: string): string[] {
+  const errors = world.violations.flatMap(({ location, message, fields }) =>
+    'text' in fields ? `${location === undefined ? '' : `${location.file}:${location.line}: `}${message}` : [],
+  );
+  const lines = world.logs.lines.filter((line) => line.machine === machine).flatMap(({ text }) => text.split('\n'));
+  const serverError = world.logs.lines.findLast(({ text }) => /^postgres\[\d+\]: (?:ERROR|FATAL):/.test(text));
+  return [
+    ...(errors.length > 0 ? errors : lines.filter((line) => !/^\s+at /.test(line)).slice(-linesShown)),
+    ...(serverError === undefined ? [] : [serverError.text]),
+  ].map((line) => `  ${line}`);
+}
+
+function fingerprintOf(path: string): string {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) return 'absent';
+  return stats.isDirectory() ? JSON.stringify(readdirSync(path)) : contentHash(readFileSync(path));
+}

@@ -1,0 +1,160 @@
+/**
+ * Prepares the data directory that every seed starts from. Each step takes an image of the files, runs a server
+ * on it in a world of its own, shuts it down and captures the next image:
+ *
+ *     initdb  ->  the password and the database  ->  the user's SQL or program  ->  ...
+ *
+ * Each image is cached under the content of all steps up to it, so a changed file repeats only the later steps.
+ * No step depends on the run's seed, and the clocks show the day before the run.
+ */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { UsageError } from '../../base/input.ts';
+import type { AnyService } from '../../run/service.ts';
+import { loadEngine } from '../../runtimes/posix/engine.ts';
+import { cachedImage, type FileImage } from '../../runtimes/posix/file_image.ts';
+import { Sandbox } from '../../runtimes/posix/sandbox.ts';
+import { type Client, StatementError } from './client.ts';
+import { migrate, type PreparedImage } from './migration.ts';
+import { PrivateServer, StartError } from './private_server.ts';
+import { binDirectory, failureIn, firstDataDirectory, type ServerOptions } from './server.ts';
+import { quoteLiteral, quoteName, type ScriptStatement, splitScript } from './sql_text.ts';
+
+/** SQL that is given as text. */
+export interface InlineSql {
+  /** One or more statements, separated by semicolons. */
+  readonly sql: string;
+}
+
+/** A step of a setup: the path of a SQL file or of a directory of them, SQL as text, or a program. */
+export type SetupStep = string | InlineSql | AnyService;
+
+interface Script {
+  /** How an error names it. */
+  readonly name: string;
+  readonly text: string;
+}
+
+/**
+ * Returns the files of the service `name` after these steps, whose paths must be absolute. Throws UsageError if
+ * a step fails or the server rejects a setting.
+ */
+export function prepareImage(name: string, options: ServerOptions, steps: readonly SetupStep[]): FileImage {
+  const engine = loadEngine('postgres');
+  const { user, database } = options;
+  const next = (before: readonly string[], content: unknown, create: () => FileImage): PreparedImage => {
+    const key = [...before, JSON.stringify(content)];
+    return { key, load: () => cachedImage(engine, key, create) };
+  };
+  const withClient = (image: FileImage, target: string, work: (client: Client) => void): FileImage => {
+    const server = new PrivateServer({ image }, options);
+    try {
+      const client = server.connect({ user, database: target, ...unlimited });
+      work(client);
+      client.close();
+      return server.stop();
+    } finally {
+      server.close();
+    }
+  };
+  try {
+    const empty = next([], initdbArguments(user), () => initdb(user));
+    const first = next(empty.key, options, () =>
+      withClient(empty.load(), 'postgres', (client) => createAccount(client, options)),
+    );
+    return steps.reduce((before, step, at) => {
+      if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
+      const scripts = typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
+      const texts = scripts.map(({ text }) => text);
+      return next(before.key, texts, () =>
+        withClient(before.load(), database, (client) => scripts.forEach((each) => runScript(client, each))),
+      );
+    }, first).load();
+  } catch (error) {
+    if (!(error instanceof StartError || error instanceof StatementError)) throw error;
+    throw new UsageError(`machines.${name}: Postgres cannot be set up with these options: ${error.message}`);
+  }
+}
+
+/** A timeout in `settings` is meant for the programs under test. */
+export const unlimited = { statement_timeout: '0', transaction_timeout: '0', client_encoding: 'UTF8' };
+
+function initdbArguments(user: string): string[] {
+  return [
+    `--pgdata=${firstDataDirectory}`,
+    `--username=${user}`,
+    '--auth=trust',
+    '--encoding=UTF8',
+    // Unlike the C library's locales, this one knows the case of all letters and is the same everywhere.
+    '--locale=C.UTF-8',
+    '--locale-provider=builtin',
+    // The first write to a file copies it from the image.
+    '--wal-segsize=1',
+    '--no-sync',
+    // Without these, initdb starts a server for each guess.
+    '--set=shared_buffers=8MB',
+    '--set=dynamic_shared_memory_type=sysv',
+  ];
+}
+
+function initdb(user: string): FileImage {
+  const sandbox = new Sandbox({ engine: loadEngine('postgres') });
+  try {
+    const command = { program: `${binDirectory}/initdb`, args: initdbArguments(user), env: { TZ: 'UTC' } };
+    const { code, output } = sandbox.run(command);
+    if (code !== 0) throw new StartError(failureIn(output.split('\n')));
+    return sandbox.capture('/data');
+  } finally {
+    sandbox.close();
+  }
+}
+
+function createAccount(client: Client, { user, password, database }: ServerOptions): void {
+  if (password !== undefined) client.execute(`alter role ${quoteName(user)} password ${quoteLiteral(password)}`);
+  if (database !== 'postgres') client.execute(`create database ${quoteName(database)} strategy file_copy`);
+}
+
+/** Returns a file, or the `.sql` files below a directory in the order of their paths. */
+function readScripts(path: string): Script[] {
+  const paths = statSync(path).isDirectory()
+    ? readdirSync(path, { recursive: true, encoding: 'utf8' })
+        .filter((each) => each.endsWith('.sql') && !/(?:^|[\W_])down\.sql$/.test(each))
+        .sort(compareNumbered)
+        .map((each) => join(path, each))
+    : [path];
+  if (paths.length === 0) throw new UsageError(`postgres(): \`setup\` names ${path}, which has no .sql file.`);
+  return paths.map((each) => ({
+    name: relative('.', each),
+    text: readFileSync(each, 'utf8').replace(/^\uFEFF/, ''),
+  }));
+}
+
+/** Puts `2_b.sql` before `10_a.sql`. */
+function compareNumbered(a: string, b: string): number {
+  const padded = (path: string): string => path.replaceAll(/\d+/g, (digits) => digits.padStart(20, '0'));
+  return padded(a) < padded(b) ? -1 : 1;
+}
+
+function runScript(client: Client, { name, text }: Script): void {
+  for (const statement of splitScript(text)) {
+    // pg_dump writes these to guard psql against the commands of a malicious server.
+    if (/^\\(?:un)?restrict /.test(statement.text)) continue;
+    if (statement.text.startsWith('\\'))
+      throw new UsageError(
+        `${name}:${statement.line}: ${statement.text.split(/\s/, 1)[0]} is a command of psql, and \`setup\` runs only SQL: remove it.`,
+      );
+    try {
+      client.execute(statement.text, statement.copyData);
+    } catch (error) {
+      if (!(error instanceof StatementError)) throw error;
+      throw new UsageError(`${name}:${lineOf(statement, error)}: ${error.message}`);
+    }
+  }
+  if (client.isInTransaction) throw new UsageError(`${name}: a transaction is still open at its end: add COMMIT.`);
+}
+
+/** The server counts characters, and reports no position for an error that arises during execution. */
+function lineOf({ text, line }: ScriptStatement, { fields }: StatementError): number {
+  const before = Array.from(text).slice(0, (fields?.position ?? 1) - 1);
+  return line + before.filter((character) => character === '\n').length;
+}
