@@ -92,7 +92,9 @@ function describeLoop(id: number, number: number): string | null {
   // The loop may be deep inside a call into detcd. The process is about to exit, so the stack trace limit
   // need not be restored.
   Error.stackTraceLimit = 100;
-  const { location } = locate(new Error().stack);
+  const { stack = '' } = new Error();
+  if (openCall.describeLoop !== null) return openCall.describeLoop(stack);
+  const { location } = locate(stack);
   const place = location === undefined ? watching.file : `${location.file}:${location.line}`;
   return `${place}: ${problems[kind](limitSeconds[kind])}`;
 }

@@ -19,6 +19,7 @@ const faultFamilies = [
   'kill',
   'stop',
   'pause',
+  'preemption',
   'partition',
   'network',
   'connection',
@@ -37,6 +38,7 @@ const faultFamilies = [
  * - `crash`: power loss of one machine or of its whole group.
  * - `kill`, `pause`: SIGKILL and SIGSTOP.
  * - `stop`: SIGTERM, and SIGKILL if the process outlives its grace period.
+ * - `preemption`: stalls of single goroutines in Go programs.
  * - `partition`: isolation, splits and one-way partitions.
  * - `network`: loss, duplication, reordering and delay.
  * - `connection`: a reset or a blackhole of one TCP connection.

@@ -18,6 +18,7 @@ import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { CrashMode, DamageKind, DiskFaultSettings, DiskLatency } from '../world/disk/faults.ts';
 import type { Resolver } from '../world/dns.ts';
 import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
+import type { Preemption } from '../world/preemption.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { TcpNetwork } from '../world/tcp.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
@@ -250,6 +251,7 @@ export interface Machine extends ProcessTarget {
   readonly clock: MachineClock;
   /** The trace event that is recorded as the cause of the machine's next events. */
   cause: number;
+  preemption: Preemption | null;
   readonly processNames: readonly string[];
   readonly children: ReadonlyMap<string, ProcessTarget>;
   /** Returns the process with this name, or without a name the whole machine. */

@@ -5,6 +5,7 @@ import type { Segmentation } from '../world/tcp_segment.ts';
 import type { BitRotOptions } from './disk.ts';
 import type { MachineList, MachineRef } from './fields.ts';
 import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
+import type { PreemptOptions } from './preemption.ts';
 
 /**
  * The nemesis methods of the generic faults. Each method is implemented in the `verbs` field of its fault
@@ -32,6 +33,11 @@ export interface FaultMethods {
   pause(member: MachineRef, process?: string): void;
   /** Resumes a paused process, which then handles its queued events. */
   resume(member: MachineRef, process?: string): void;
+  /**
+   * Stalls goroutines of the machine's Go programs at random preemption points, for a while. It replaces the
+   * machine's previous `preempt`, and has no effect on other programs.
+   */
+  preempt(member: MachineRef, options?: PreemptOptions): void;
   /**
    * Sends SIGTERM, and SIGKILL if the process outlives its grace period. It then stays down until `restart`.
    * Returns false if it is not running.

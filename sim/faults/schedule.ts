@@ -9,6 +9,7 @@ import { diskFaultRecords } from './disk.ts';
 import { type AnyAction, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
 import { networkFaults } from './network.ts';
+import { preempt } from './preemption.ts';
 import { endFaults, lifeFaults } from './process.ts';
 import type { FaultTrigger } from './trigger.ts';
 import { tcpFaults } from './tcp.ts';
@@ -40,6 +41,7 @@ export const genericFaults = [
   ...endFaults,
   ...clockFaults,
   ...diskFaultRecords,
+  preempt,
   note,
   goal,
 ] as const;

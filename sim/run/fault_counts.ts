@@ -14,6 +14,7 @@ const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
   stop: ['stop'],
   upgrade: ['upgrade'],
   pause: ['pause'],
+  preemption: ['preempt'],
   partition: ['partition'],
   network: ['links', 'link', 'clog', 'hold', 'letThrough'],
   connection: ['tcpReset', 'tcpBlackhole'],

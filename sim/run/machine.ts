@@ -20,6 +20,7 @@ import {
   VirtualDisk,
 } from '../world/disk/disk.ts';
 import { type CrashMode, defaultDiskLatency } from '../world/disk/faults.ts';
+import type { Preemption } from '../world/preemption.ts';
 import type { RandomStream } from '../world/random.ts';
 import { VirtualClock } from '../world/time.ts';
 import { tcpOf } from './tcp_bridge.ts';
@@ -64,6 +65,11 @@ export abstract class VirtualMachine implements Endpoint {
    * @internal
    */
   firesTimersFirst = false;
+  /**
+   * The last `preempt` fault.
+   * @internal
+   */
+  preemption: Preemption | null = null;
   /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;

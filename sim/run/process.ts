@@ -168,6 +168,11 @@ export class ProcessHost {
   readonly processName: string | undefined;
   /** The process id. No other process of the machine has ever had the same. */
   readonly pid: number;
+  /**
+   * When it started, in true time.
+   * @internal
+   */
+  readonly startedAtNs: number;
   /** Its sockets. Resolve host names with `world.resolver`. */
   readonly tcp: TcpSockets;
   /** Its view of the machine's files. */
@@ -211,6 +216,7 @@ export class ProcessHost {
     this.world = world;
     this.machine = machine;
     this.name = world.nameOf(machine.number);
+    this.startedAtNs = world.scheduler.nowNs;
     this.onExit = onExit;
     const { name, incarnation = machine.incarnation, parent, threadId } = identity;
     const process = threadId === undefined ? undefined : parent;

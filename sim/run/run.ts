@@ -166,6 +166,7 @@ export class Run {
         worldSeed,
         injector,
         parameters: request,
+        nemesisOptions: typeof scenario.nemesis === 'function' ? null : (scenario.nemesis ?? {}),
         reload: () => reload?.().machines[group.name],
         spawn: (runtime, options) =>
           group.machines.map((number) => {
@@ -546,6 +547,8 @@ export class Run {
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
       ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
+      ...(world.modules.size > 0 && { modules: [...world.modules] }),
+      ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
       digest: world.trace.digestText,
     };
   }

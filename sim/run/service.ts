@@ -5,6 +5,7 @@
  */
 import * as z from 'zod';
 import { syncFunction } from '../base/input.ts';
+import type { NemesisOptions } from '../faults/default_nemesis.ts';
 import type { AnyFaultType } from '../faults/fault.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import type {
@@ -113,6 +114,11 @@ export interface ServiceContext extends MachineGroup {
   readonly worldSeed: string;
   /** @internal */
   readonly parameters: RunParameters;
+  /**
+   * The options of the default nemesis, or null if the scenario has a script.
+   * @internal
+   */
+  readonly nemesisOptions: NemesisOptions | null;
   /** @internal */
   readonly injector: FaultInjector;
   /**

@@ -191,6 +191,16 @@ export class World implements Topology {
    * @internal
    */
   recorder: Recorder | null = null;
+  /**
+   * See `RunInfo.modules`.
+   * @internal
+   */
+  readonly modules = new Set<string>();
+  /**
+   * See `RunInfo.stalledLines`.
+   * @internal
+   */
+  readonly stalledLines = new Set<string>();
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */

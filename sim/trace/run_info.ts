@@ -57,6 +57,10 @@ export interface RunInfo {
    * authentication. The operation numbers in `ClientLoad` skip them.
    */
   readonly unscriptedOperations?: readonly number[];
+  /** The hashes of the Go programs that ran. A replay needs the same builds. Absent if there are none. */
+  readonly modules?: readonly string[];
+  /** The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none. */
+  readonly stalledLines?: readonly string[];
   /** Why the run failed. Absent if it passed, or if it was saved without being explained. */
   readonly explanation?: Explanation;
   /** The source lines, headers and bodies that were captured for the explanation. */

@@ -207,6 +207,8 @@ const runInfo = z.object({
   sometimes: arrayOf(z.object({ goal: text, reached: flag })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
   messageTypes: z.optional(arrayOf(name)),
+  modules: z.optional(arrayOf(name)),
+  stalledLines: z.optional(arrayOf(text)),
   warnings: z.optional(arrayOf(message.extend({ location: z.optional(sourceLine) }))),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),

@@ -23,12 +23,16 @@ export const limitSeconds: Readonly<Record<CallKind, number>> = {
  */
 export const CallField = { number: 0, limitSeconds: 1, count: 2 } as const;
 
+/** Returns the error message for an endless loop, given the JavaScript stack trace of its thread. */
+export type LoopDescriber = (stack: string) => string;
+
 /**
  * The call in progress. `kind` is null if there is none. The watchdog replaces `state` with memory that its
  * own thread can read.
  */
-export const openCall: { kind: CallKind | null; state: Int32Array } = {
+export const openCall: { kind: CallKind | null; state: Int32Array; describeLoop: LoopDescriber | null } = {
   kind: null,
+  describeLoop: null,
   state: new Int32Array(CallField.count),
 };
 
@@ -44,5 +48,19 @@ export function watched<Result>(kind: CallKind, call: () => Result): Result {
   } finally {
     openCall.kind = null;
     state[CallField.limitSeconds] = 0;
+  }
+}
+
+/** Runs code that is not JavaScript within the open call, with a limit and an error message of its own. */
+export function withLoopLimit(seconds: number, describeLoop: LoopDescriber, call: () => void): void {
+  const { state } = openCall;
+  const limit = state[CallField.limitSeconds] as number;
+  if (limit > 0) state[CallField.limitSeconds] = seconds;
+  openCall.describeLoop = describeLoop;
+  try {
+    call();
+  } finally {
+    state[CallField.limitSeconds] = limit;
+    openCall.describeLoop = null;
   }
 }

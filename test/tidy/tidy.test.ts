@@ -7,6 +7,7 @@ const isUnder = (source: Source, ...prefixes: string[]): boolean =>
   prefixes.some((prefix) => source.path.startsWith(prefix));
 const nodeOnly = [
   'core/serve/',
+  'sim/runtimes/go/',
   'sim/runtimes/node/',
   'sim/services/etcd/gateway/',
   'sim/services/redis/',

@@ -12,7 +12,8 @@ import { threadId } from 'node:worker_threads';
 
 const entryAgeMsMax = 30 * 24 * 3_600_000;
 const bytesMax = 256 * 2 ** 20;
-const folder = findFolder(thread.env);
+/** The directory of all caches, or null if caching is disabled. */
+export const cacheFolder = findFolder(thread.env);
 const temporarySuffix = `.${thread.pid}-${threadId}`;
 
 function findFolder({
@@ -40,9 +41,9 @@ export function cachedOnDisk<Result>(
   compute: () => Result,
   isValid: (stored: Result) => boolean = () => true,
 ): Result {
-  if (folder === null) return compute();
+  if (cacheFolder === null) return compute();
   const name = contentHash(JSON.stringify(inputs));
-  const file = join(folder, name);
+  const file = join(cacheFolder, name);
   try {
     const stored = JSON.parse(readFileSync(file, 'utf8')) as Result;
     if (isValid(stored)) return stored;
@@ -51,11 +52,11 @@ export function cachedOnDisk<Result>(
   }
   const result = compute();
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    mkdirSync(cacheFolder, { recursive: true, mode: 0o700 });
     writeFileSync(file + temporarySuffix, JSON.stringify(result));
     renameSync(file + temporarySuffix, file);
     // One write in 256 cleans up.
-    if (name.startsWith('00')) pruneCache(folder, statSync(file).mtimeMs);
+    if (name.startsWith('00')) pruneCache(cacheFolder, statSync(file).mtimeMs);
   } catch {
     // The disk is read-only or full, or another process is cleaning up.
   }

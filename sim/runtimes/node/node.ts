@@ -112,8 +112,8 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       world.declare(fullySimulated);
       const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
       for (const { machine } of context.spawn(runtime, { restart, graceMs }))
-        writeFiles(new ProcessHost(world, machine, () => undefined), files);
-      return { finalReads: () => runtime.reportUnreachable(absent), dispose: () => session.close() };
+        writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
+      return { finalReads: () => runtime.supervision.reportUnreachable(absent), dispose: () => session.close() };
     },
   };
 }
@@ -135,14 +135,15 @@ export function findProgram(api: string, program: string, stack: string | undefi
   return realpathSync(found);
 }
 
-function writeFiles({ files }: ProcessHost, contents: Readonly<Record<string, string>>): void {
+/** Puts the `files` option of `api` on a machine's disk. Throws UsageError if two of them conflict. */
+export function writeFiles(api: string, { files }: ProcessHost, contents: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(contents)) {
     try {
       files.install(posix.resolve('/app', name), new TextEncoder().encode(text));
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
       throw new UsageError(
-        `node(): \`files\` has "${name}", but one path cannot be both a file and a directory.`,
+        `${api}(): \`files\` has "${name}", but one path cannot be both a file and a directory.`,
       );
     }
   }

@@ -1,32 +1,20 @@
-/**
- * Starts and stops a user's Node program, and reports its failures. It also reports a violation if the
- * program connects to an address where nothing ever listens. Otherwise a run with a wrong address would pass
- * without testing anything.
- */
+/** Starts and stops a user's Node program, and reports its failures. */
 import { constants } from 'node:os';
-import { nsPerSecond } from '../../../core/limits.ts';
-import { isAnnotation } from '../../faults/schedule.ts';
 import { formatUserFrames, locate } from '../../run/location.ts';
 import {
-  fullySimulated,
   noFailure,
   type Process,
   type ProcessHost,
   type Runtime,
 } from '../../run/process.ts';
 import type { ServiceContext } from '../../run/service.ts';
-import { tcpOf } from '../../run/tcp_bridge.ts';
+import { reportErrorExit, Supervision } from '../../run/supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { Task } from './tasks.ts';
 import type { Executable } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type Supervisor } from './system_calls.ts';
 
-/**
- * A process that starts more than this long after all faults were healed counts as unaffected by them. Its
- * exit with an error code is then a violation.
- */
-const aftermathNs = 3 * nsPerSecond;
 const linesShown = 5;
 const mayFailHint = msg(
   'node/may-fail-hint',
@@ -40,16 +28,11 @@ export class NodeRuntime implements Runtime {
   readonly name = 'node';
   /** SIGSTOP makes epoll_wait fail with EINTR (signal(7)), and libuv runs the due timers before it polls again. */
   readonly firesTimersFirst = true;
-  private readonly context: RuntimeContext;
+  readonly supervision: Supervision;
   private readonly executable: Executable;
   private readonly mayFail: boolean;
   /** The advice for an uncaught error that a fault may have caused. */
   private readonly hint: StructuredMessage;
-  /** The first failed attempt to reach each address. */
-  private readonly attempts = new Map<
-    string,
-    readonly [caller: number, ...Parameters<Supervisor['unreachable']>]
-  >();
 
   constructor(
     context: RuntimeContext,
@@ -57,7 +40,7 @@ export class NodeRuntime implements Runtime {
     mayFail: boolean,
     hint: StructuredMessage = mayFailHint,
   ) {
-    this.context = context;
+    this.supervision = new Supervision(context, 'node() or nodeWorkload()');
     this.executable = executable;
     this.mayFail = mayFail;
     this.hint = hint;
@@ -89,94 +72,14 @@ export class NodeRuntime implements Runtime {
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit code
         // is its parent's concern.
         if (!this.mayFail && !host.isTerminating && (task.parent === null || thrown !== undefined))
-          reportExit(host, this.hadFaults(bootNs), this.hint, code, thrown);
+          reportExit(host, this.supervision.hadFaults(bootNs), this.hint, code, thrown);
         task.end(code, bySignal);
       },
-      unreachable: (name, port, ...rest) => {
-        const address = port === null ? name : `${name}:${port}`;
-        if (!this.attempts.has(address))
-          this.attempts.set(address, [host.machine.number, name, port, ...rest]);
-      },
+      unreachable: (name, port, machines, where) =>
+        this.supervision.noteAttempt({ caller: host.machine.number, name, port, machines, where }),
       outlivedGrace: (handles) => logKill(host, handles),
     };
     return { ...calls, ...supervisor };
-  }
-
-  /**
-   * Reports a violation for each address that the program tried to connect to but that never had a listener.
-   * Addresses in `absent` are exempt.
-   */
-  reportUnreachable(absent: readonly string[]): void {
-    const { world } = this.context;
-    const tcp = tcpOf(world);
-    const listening = [...tcp.everBound.values()].map(({ machine, port, isLocal }) => {
-      const address = `${world.nameOf(machine)}:${port}`;
-      return isLocal ? msg('node/local-listener', '{address} (on localhost only)', { address }) : address;
-    });
-    const details = [
-      ...(listening.length === 0 ? [] : [msg('node/listeners', 'Listening: {listening}.', { listening })]),
-      msg(
-        'node/unanswered-hint',
-        "Add a machine with that name (localhost is the caller's own machine), or list the address in the `absent` option of node() or nodeWorkload().",
-      ),
-    ];
-    for (const [address, [caller, name, port, machines, where]] of this.attempts) {
-      const isExpected =
-        name.endsWith('.invalid') ||
-        absent.some((each) => each === address || each === name || each.startsWith(`${address}:`));
-      const wasReachable =
-        port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
-      if (isExpected || wasReachable || this.blameServer(world.dns.resolve(name), address)) continue;
-      const fields = { machine: world.nameOf(caller), address };
-      const message = msg(
-        'node/unanswered',
-        '{machine} calls {address}, where nothing ever listens: real sockets cannot be reached',
-        fields,
-      );
-      world.report(fullySimulated, message, { ...where, details });
-    }
-  }
-
-  /**
-   * If one of these machines failed before it could listen, reports that as the root cause instead of the
-   * refused connection. Returns whether it did.
-   */
-  private blameServer(servers: readonly number[], address: string): boolean {
-    const { world } = this.context;
-    // Replicas that fail in the same way share one violation, so any machine of the group may have it.
-    const groups = servers.map((server) => world.lanes[server]?.group);
-    const names = world.lanes.filter(({ group }) => groups.includes(group)).map(({ name }) => name);
-    const failure = world.violations.find(
-      ({ id, fields: { machine } }) => id === noFailure.id && names.some((name) => name === machine),
-    );
-    const hasListened = [...tcpOf(world).everBound.values()].some(({ machine }) => servers.includes(machine));
-    if (failure !== undefined) {
-      if (!hasListened) world.rootCauses.add(failure);
-      return true;
-    }
-    // With `mayFail`, the exit is not a violation by itself.
-    const exit = world.exits.find(({ machine, code }) => code !== 0 && names.includes(machine));
-    if (exit === undefined || hasListened) return false;
-    const { machine, code, atMs } = exit;
-    world.report(
-      fullySimulated,
-      msg(
-        'node/never-listened',
-        '{machine} exited with code {code} and never listened on {address}: {text}',
-        {
-          machine,
-          code,
-          address,
-          text: world.logs.lastLineOf(machine, atMs),
-        },
-      ),
-    );
-    return true;
-  }
-
-  private hadFaults(bootNs: number): boolean {
-    const { injector, world } = this.context;
-    return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isAnnotation(entry));
   }
 }
 
@@ -188,11 +91,12 @@ function logKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrac
 }
 
 function reportExit(
-  { world, name: machine }: ProcessHost,
+  host: ProcessHost,
   hadFaults: boolean,
   hint: StructuredMessage,
   ...[code, thrown]: Parameters<Supervisor['exit']>
 ): void {
+  const { world, name: machine } = host;
   if (thrown !== undefined) {
     const { stack } = thrown;
     world.report(
@@ -210,17 +114,5 @@ function reportExit(
         ],
       },
     );
-  } else if (code !== 0 && !hadFaults) {
-    const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
-    world.report(
-      noFailure,
-      msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
-      {
-        details: lines.map(({ atNs, text }) =>
-          msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-        ),
-        evidence: lines.map(({ event }) => event),
-      },
-    );
-  }
+  } else if (code !== 0 && !hadFaults) reportErrorExit(host, code);
 }

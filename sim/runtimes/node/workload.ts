@@ -72,7 +72,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
           process.run(phase, client);
           return () => process.command('over', phase);
         },
-        report: () => runtime.reportUnreachable(absent),
+        report: () => runtime.supervision.reportUnreachable(absent),
         dispose: () => session.close(),
       };
     },

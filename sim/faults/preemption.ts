@@ -1,0 +1,119 @@
+/**
+ * The `preempt` fault. One record stands for all the stalls of a stretch of time, which can be thousands. The
+ * shrinker narrows it down to the source lines that matter (sim/search/shrink.ts), and then to the time.
+ */
+import * as z from 'zod';
+import { durationMsMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { wholeNumber } from '../base/input.ts';
+import { msg } from '../base/message.ts';
+import { Preemption } from '../world/preemption.ts';
+import { fault, faultLabel, formatShortDuration, namesIn, type VerbHost } from './fault.ts';
+import { aMachine, checkArguments, type MachineRef, millisecondsBetween, nanoseconds } from './fields.ts';
+
+/** Options of `nemesis.preempt`. */
+export interface PreemptOptions {
+  /** How long goroutines keep being stalled (default 1,000). 0 ends the previous `preempt`. */
+  readonly forMs?: number;
+  /** A goroutine stalls at one in this many preemption points (default 30, or 1 with `lines`). */
+  readonly oneIn?: number;
+  /** A stall lasts between half of this and all of it (default 10, at most 1,000). */
+  readonly stallMs?: number;
+  /** The only lines at which goroutines stall, such as `store.go:42` (default: all). */
+  readonly lines?: readonly string[];
+  /** The time until the first stall (default 0). */
+  readonly afterMs?: number;
+  /** Decides which points stall (default: drawn from the nemesis's stream). */
+  readonly seed?: number;
+}
+
+const seedsMax = 1_000_000;
+const linesShown = 4;
+/** The shrinker does not split a time that is shorter than this. */
+const forNsMin = 2 * nsPerMs;
+const time = millisecondsBetween(0, durationMsMax);
+
+export const preempt = fault('preempt', {
+  member: aMachine,
+  seed: wholeNumber(0, seedsMax),
+  oneIn: wholeNumber(1, 1_000_000),
+  stallNs: wholeNumber(1, nsPerSecond),
+  afterNs: nanoseconds.optional(),
+  forNs: nanoseconds,
+  lines: z.array(z.string().regex(/.:\d+$/, 'a file and a line, such as store.go:42')).readonly().optional(),
+})({
+  does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
+  permits: (world, { member, forNs }) => forNs > 0 || (world.machine(member).preemption?.endNs ?? 0) > world.nowNs,
+  apply(world, action) {
+    world.machine(action.member).preemption = action.forNs === 0 ? null : new Preemption(action, world.nowNs);
+  },
+  restoresMachine: ({ number, preemption }) =>
+    preemption === null ? [] : [{ kind: 'preempt', member: number, seed: 0, oneIn: 1, stallNs: 1, forNs: 0 }],
+  repairs: ({ forNs }) => forNs === 0,
+  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines }, nameOf) {
+    const machine = nameOf(member);
+    if (forNs === 0) return msg('fault/preempt-end', 'stop preempting {machine}', { machine });
+    const during = formatShortDuration(forNs);
+    return msg('fault/preempt', 'stall goroutines of {machine} for up to {stall} at {where}, 1 time in {oneIn}, {when}', {
+      machine,
+      stall: formatShortDuration(stallNs),
+      where:
+        lines === undefined
+          ? msg('fault/preempt-anywhere', 'any line')
+          : lines.length > linesShown
+            ? msg('fault/preempt-lines', '{count} lines', { count: lines.length })
+            : lines.join(', '),
+      oneIn,
+      when:
+        afterNs === 0
+          ? msg('fault/preempt-during', 'during {during}', { during })
+          : msg('fault/preempt-later', 'during {during} from {after} later', { during, after: formatShortDuration(afterNs) }),
+    });
+  },
+  flag: (actions, nameOf) =>
+    faultLabel(
+      actions[0].forNs === 0
+        ? msg('fault/preempt-end', 'stop preempting {machine}', { machine: namesIn(actions, nameOf) })
+        : msg('fault/preempt-flag', 'preempt {machines}', { machines: namesIn(actions, nameOf) }),
+    ),
+  shrink(action) {
+    const { afterNs = 0, forNs } = action;
+    if (forNs < forNsMin) return [];
+    const partNs = (divisor: number): number => Math.ceil(forNs / divisor / nsPerMs) * nsPerMs;
+    // Halves, and then quarters, because the stalls that matter may lie on both sides of the middle.
+    return [...new Set([partNs(2), partNs(4)])].flatMap((cutNs) => [
+      { ...action, forNs: forNs - cutNs },
+      { ...action, afterNs: afterNs + cutNs, forNs: forNs - cutNs },
+    ]);
+  },
+  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines }, literal) {
+    const options = {
+      ...(lines && { lines }),
+      ...(afterNs !== undefined && { afterMs: afterNs / nsPerMs }),
+      forMs: forNs / nsPerMs,
+      oneIn,
+      stallMs: stallNs / nsPerMs,
+      seed,
+    };
+    return `preempt(${member}, ${literal(options)})`;
+  },
+  verbs: {
+    preempt(this: VerbHost, member: MachineRef, options: PreemptOptions = {}): void {
+      const { lines, afterMs, forMs = 1000, oneIn = lines ? 1 : 30, stallMs = 10 } = options;
+      checkArguments(
+        'preempt',
+        { afterMs, forMs, stallMs },
+        { afterMs: time.optional(), forMs: time, stallMs: millisecondsBetween(0, 1000) },
+      );
+      this.inject({
+        kind: 'preempt',
+        member,
+        seed: options.seed ?? this.random.below(seedsMax),
+        oneIn,
+        stallNs: Math.max(1, Math.round(stallMs * nsPerMs)),
+        ...(afterMs !== undefined && { afterNs: Math.round(afterMs * nsPerMs) }),
+        forNs: Math.round(forMs * nsPerMs),
+        ...(lines && { lines }),
+      });
+    },
+  },
+});

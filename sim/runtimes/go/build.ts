@@ -1,0 +1,229 @@
+/**
+ * Builds a Go program into a WebAssembly module with the user's toolchain, and caches it.
+ *
+ *     key    the hash of the inputs: Go's version, the overlay, and the sources or the module's version
+ *     hash   the hash of the module. A seed gives the same run only on the same module
+ *
+ * A released program is built in an empty module that requires it. A directory is built where it is, and
+ * nothing is written there. Equal inputs give an equal module on every computer, so no path of the cache may
+ * reach the compiler's output.
+ */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { UsageError } from '../../base/input.ts';
+import { withoutWatchdog } from '../../run/process.ts';
+import { cacheFolder, contentHash } from '../node/disk_cache.ts';
+import { withLock } from './lock.ts';
+import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';
+import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
+import { wasm, type WasmModule } from './wasm.ts';
+
+/** A program that is ready to run. */
+export interface GoBuild {
+  /** What was built: an absolute directory, or `package@version`. */
+  readonly program: string;
+  /** The first 16 hex digits of the module's SHA-256 hash. */
+  readonly hash: string;
+  /** The module. V8 compiles each function when it is first called, so a thread's first run is slower. */
+  readonly module: WasmModule;
+  /** The size of the module. */
+  readonly bytes: number;
+  /** The top directories of the standard library, such as `net`. They tell its files from the program's. */
+  readonly standardFolders: ReadonlySet<string>;
+}
+
+/** Where the compiler runs, and what it builds there. */
+interface Target {
+  readonly directory: string;
+  readonly package: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+/** Increase it when a change in this file changes the module. */
+const recipeVersion = 1;
+/** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
+const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
+const errorLinesMax = 20;
+const builds = new Map<string, GoBuild>();
+
+/** Whether a program is written as `package@version`, and not as a directory. */
+export function isReleased(program: string): boolean {
+  return !isAbsolute(program) && /^[^./\\][^@]*@/.test(program);
+}
+
+/**
+ * Returns the build of a main package, which is an absolute directory or `package@version`. It blocks while Go
+ * compiles. Each thread looks at the sources only once. Throws UsageError if the program cannot be built.
+ */
+export function buildGo(program: string): GoBuild {
+  const build = builds.get(program) ?? withoutWatchdog(() => load(program));
+  builds.set(program, build);
+  return build;
+}
+
+function load(program: string): GoBuild {
+  const scratch = mkdtempSync(join(tmpdir(), 'detcd-go-'));
+  try {
+    const toolchain = findToolchain();
+    const bytes = readFileSync(findOrCompile(program, toolchain, scratch));
+    return {
+      program,
+      hash: contentHash(bytes).slice(0, 16),
+      module: new wasm.Module(bytes),
+      bytes: bytes.length,
+      standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
+    };
+  } catch (error) {
+    if (!(error instanceof GoCommandError)) throw error;
+    throw new UsageError(describeFailure(program, error.message));
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+/** Returns the path of the module. */
+function findOrCompile(program: string, toolchain: Toolchain, scratch: string): string {
+  const overlay = standardOverlay(toolchain);
+  const local = isReleased(program) ? null : { directory: program, package: '.', env: {} };
+  const packages = local && listPackages(program, local);
+  const sources = packages?.map((each) => fingerprint(each, toolchain)) ?? program;
+  const recipe = [recipeVersion, toolchain.version, [...overlay.values()], dependencyFiles()];
+  const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
+  const folder = join(cacheFolder ?? scratch, 'go');
+  const file = join(folder, `${contentHash(JSON.stringify([recipe, settings, sources]))}.wasm`);
+  if (existsSync(file)) return file;
+  mkdirSync(folder, { recursive: true });
+  withLock(`${file}.lock`, () => {
+    if (existsSync(file)) return;
+    const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
+    if (local === null) step(`downloading ${program}`);
+    const target = local ?? createRequiringModule(program, scratch);
+    const all = packages ?? listPackages(program, target);
+    step(`compiling ${program} with ${toolchain.version} (${all.length} packages; the result is cached)`);
+    const startNs = process.hrtime.bigint();
+    const overlayFile = writeOverlay(target, all, overlay, toolchain, scratch);
+    const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', `${file}.part`, target.package];
+    runGo(args, target.directory, target.env);
+    renameSync(`${file}.part`, file);
+    step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
+  });
+  return file;
+}
+
+function createRequiringModule(program: string, scratch: string): Target {
+  const directory = join(scratch, 'module');
+  const env = { GOWORK: 'off' };
+  mkdirSync(directory);
+  runGo(['mod', 'init', 'detcd'], directory, env);
+  runGo(['get', program], directory, env);
+  return { directory, package: program.slice(0, program.indexOf('@')), env };
+}
+
+/** Returns the main package, last, and all that it imports. */
+function listPackages(program: string, target: Target): GoPackage[] {
+  const fields = 'ImportPath,Name,Dir,Standard,GoFiles,SFiles,EmbedFiles,IgnoredGoFiles,Module';
+  const json = runGo(['list', '-e', '-deps', `-json=${fields}`, target.package], target.directory, target.env);
+  const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
+  const needingC = packages.find(needsCgo);
+  if (needingC !== undefined)
+    throw new UsageError(
+      `${program} cannot be simulated: the package ${needingC.ImportPath} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`,
+    );
+  const name = packages.at(-1)?.Name;
+  if (name !== undefined && name !== 'main')
+    throw new UsageError(`${program} is the library \`${name}\`: name the directory of a \`main\` package.`);
+  return packages;
+}
+
+/** Whether nothing is left of a package without its files that import C. */
+function needsCgo(each: GoPackage): boolean {
+  return each.GoFiles === undefined && importsC(each);
+}
+
+function importsC({ Dir = '', IgnoredGoFiles = [] }: GoPackage): boolean {
+  return IgnoredGoFiles.some((name) => /^import "C"/m.test(readFileSync(join(Dir, name), 'utf8')));
+}
+
+const isInside = (folder: string, path = ''): boolean => path.startsWith(folder + sep);
+
+/** Returns what identifies a package's contents. In the module cache, the path has the version. */
+function fingerprint(each: GoPackage, { moduleCache }: Toolchain): unknown {
+  const { ImportPath, Dir, Standard, Module, GoFiles = [], SFiles = [], EmbedFiles = [] } = each;
+  if (Standard === true || Dir === undefined) return ImportPath;
+  if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir);
+  const hashOf = (path: string): string => contentHash(readFileSync(path));
+  const files = [...GoFiles, ...SFiles, ...EmbedFiles].map((name) => [name, hashOf(join(Dir, name))]);
+  return [ImportPath, Module?.GoMod && hashOf(Module.GoMod), files];
+}
+
+/**
+ * Writes the argument of `-overlay`, and returns its path.
+ *
+ * Go refuses an overlay inside the module cache. So a cached module that needs a file is replaced by a
+ * directory that exists only in the overlay, and the `replace` directive exists only there too.
+ */
+function writeOverlay(
+  { directory, env }: Target,
+  packages: readonly GoPackage[],
+  standard: Overlay,
+  { moduleCache }: Toolchain,
+  scratch: string,
+): string {
+  const [workspace = '', mainModule = ''] = runGo(['env', 'GOWORK', 'GOMOD'], directory, env).split(/\r?\n/);
+  const manifest = workspace === '' || workspace === 'off' ? mainModule : workspace;
+  const contents = new Map(standard);
+  const paths = new Map<string, string>();
+  const replacements = new Set<string>();
+  for (const each of packages.filter(({ Standard }) => Standard !== true)) {
+    const { Path = '', Dir = '', GoMod = '' } = each.Module ?? {};
+    for (const [path, source] of packageOverlay(each)) {
+      if (!isInside(moduleCache, path)) {
+        contents.set(path, source);
+        continue;
+      }
+      const copy = join(dirname(manifest), '.detcd', Path);
+      for (const name of readdirSync(Dir, { recursive: true, encoding: 'utf8' }))
+        if (/\.(?:go|s|h)$/.test(name)) paths.set(join(copy, name), join(Dir, name));
+      paths.set(join(copy, 'go.mod'), GoMod);
+      contents.set(join(copy, relative(Dir, path)), source);
+      replacements.add(`-replace=${Path}=./.detcd/${Path}`);
+    }
+  }
+  if (replacements.size > 0) {
+    const command = manifest === workspace ? 'work' : 'mod';
+    contents.set(manifest, runGo([command, 'edit', '-print', ...replacements], directory, env));
+  }
+  for (const [index, [path, source]] of [...contents].entries()) {
+    paths.set(path, join(scratch, String(index)));
+    writeFileSync(join(scratch, String(index)), source);
+  }
+  const file = join(scratch, 'overlay.json');
+  writeFileSync(file, JSON.stringify({ Replace: Object.fromEntries(paths) }));
+  return file;
+}
+
+function describeFailure(program: string, output: string): string {
+  const lines = output.split('\n').filter((line) => !line.startsWith('go: downloading'));
+  const isPlatform = /undefined: (?:syscall|unix)\.|build constraints exclude all Go files/.test(output);
+  return [
+    `${program} does not build:`,
+    ...lines.slice(0, errorLinesMax).map((line) => `  ${line}`),
+    ...(lines.length > errorLinesMax ? [`  and ${lines.length - errorLinesMax} more lines`] : []),
+    ...(isPlatform
+      ? [
+          'Programs are built for GOOS=wasip1 GOARCH=wasm, which lacks some system calls. Give the package a file for that platform, with `//go:build wasip1`.',
+        ]
+      : []),
+  ].join('\n');
+}

@@ -1,0 +1,162 @@
+/**
+ * `go()`: a group of machines that run an unmodified Go program. build.ts compiles it to WebAssembly with the
+ * changes of overlay.ts, and process.ts runs it in the simulator's own thread.
+ */
+import { statSync } from 'node:fs';
+import * as z from 'zod';
+import { machinesMax } from '../../../core/limits.ts';
+import { checkInput, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
+import { targetsOf } from '../../faults/default_nemesis.ts';
+import { graceMsMax } from '../../faults/process.ts';
+import { ProcessHost } from '../../run/process.ts';
+import type { RestartPolicy } from '../../run/process_machine.ts';
+import type { Service, ServiceContext, ServiceInstance } from '../../run/service.ts';
+import { reportErrorExit, Supervision } from '../../run/supervision.ts';
+import { findProgram, writeFiles } from '../node/node.ts';
+import { buildGo, isReleased } from './build.ts';
+import { startPreemptions } from './preemption.ts';
+import { GoRuntime } from './runtime.ts';
+
+/** One machine of a `go()` service. */
+export interface GoMachine {
+  /** Its host name, such as `store-2`. */
+  readonly name: string;
+  /** Its position in `names`, starting at 0. */
+  readonly index: number;
+  /** The host names of all machines of the service. */
+  readonly names: readonly string[];
+}
+
+/** A value for all machines, or a function that returns each machine's. */
+export type PerMachine<Value> = Value | ((machine: GoMachine) => Value);
+
+/** Options of `go`. */
+export interface GoOptions {
+  /**
+   * The number of machines (default 1). If there are several, they are named `NAME-1`, `NAME-2`, ..., where
+   * NAME is the service's key in `machines`. The host name `NAME` resolves to all of them.
+   */
+  readonly count?: number;
+  /** The command-line arguments (default: none). */
+  readonly args?: PerMachine<readonly string[]>;
+  /** The program's environment variables. It has only these, plus HOSTNAME, HOME and PWD. */
+  readonly env?: PerMachine<Readonly<Record<string, string>>>;
+  /** The initial contents of each disk, by path. A relative path starts at /app, the working directory. */
+  readonly files?: PerMachine<Readonly<Record<string, string>>>;
+  /** Whether a process that exits by itself is restarted (default `on-failure`). */
+  readonly restart?: RestartPolicy;
+  /** The time between SIGTERM and SIGKILL (default 10,000, as in Docker; at most 600,000). */
+  readonly graceMs?: number;
+  /** Allows panics and error exits, for programs that rely on being restarted (default false). */
+  readonly mayFail?: boolean;
+  /**
+   * Addresses (`host` or `host:port`) that the program may try to connect to although nothing ever listens
+   * there. Connecting to any other such address is reported as a violation.
+   */
+  readonly absent?: readonly string[];
+}
+
+/** A group of machines that run one Go program. */
+export interface GoService extends Service<undefined> {
+  /** Always `go`. */
+  readonly kind: 'go';
+  /** The options that were passed to `go`. `program` is a real path, or `package@version`. */
+  readonly options: GoOptions & { readonly program: string };
+}
+
+const strings = z.array(z.string());
+const stringsByName = z.record(z.string(), z.string());
+const perMachineSchemas = { args: strings, env: stringsByName, files: stringsByName };
+const optionsSchema = z
+  .strictObject({
+    count: wholeNumber(1, machinesMax),
+    args: z.union([strings, syncFunction]),
+    env: z.union([stringsByName, syncFunction]),
+    files: z.union([stringsByName, syncFunction]),
+    restart: z.enum(['on-failure', 'always', 'never']),
+    graceMs: wholeNumber(0, graceMsMax),
+    mayFail: z.boolean(),
+    absent: strings,
+  })
+  .partial();
+
+/**
+ * Runs a Go program. `program` is the directory of a main package, relative to the calling file or else to the
+ * working directory, or a released one as `package@version`. Throws UsageError if the directory does not exist
+ * or an option is invalid.
+ *
+ * The first run builds the program with the installed Go, and throws UsageError if that fails.
+ *
+ * @example
+ * import { go, scenario } from 'detcd';
+ *
+ * export default scenario({
+ *   machines: {
+ *     nats: go('github.com/nats-io/nats-server/v2@v2.12.1', { count: 3, args: ({ name }) => ['--name', name] }),
+ *   },
+ * });
+ */
+export function go(program: string, options: GoOptions = {}): GoService {
+  checkInput(z.object({ program: z.string().min(1) }), { program }, 'go()');
+  const subject = `go('${program}')`;
+  checkInput(optionsSchema, options, subject);
+  const found = isReleased(program) ? program : findProgram('go', program, new Error().stack);
+  if (isReleased(program) && !/@v\d+\.\d+\.\d+/.test(program))
+    throw new UsageError(`${subject}: name an exact version, such as @v1.2.3, so that a seed always gives the same run.`);
+  if (!isReleased(program) && !statSync(found).isDirectory())
+    throw new UsageError(`${subject}: this is a file: name the directory of its package.`);
+  const { count = 1, env } = options;
+  return {
+    kind: 'go',
+    options: { ...options, program: found },
+    ...(typeof env === 'object' && { env }),
+    members: count,
+    recoveryMs: 10_000,
+    create: (context) => createInstance(context, found, options, subject),
+  };
+}
+
+function createInstance(
+  context: ServiceContext,
+  program: string,
+  options: GoOptions,
+  subject: string,
+): ServiceInstance<undefined> {
+  const { world, machines, nemesisOptions } = context;
+  const { restart, graceMs, mayFail = false, absent = [] } = options;
+  const names = machines.map((number) => world.nameOf(number));
+  const settings = new Map(
+    names.map((name, index) => {
+      const evaluate = <Value extends object>(value: PerMachine<Value>): Value =>
+        typeof value === 'function' ? value({ name, index, names }) : value;
+      const { args = [], env = {}, files = {} } = options;
+      const values = { args: evaluate(args), env: evaluate(env), files: evaluate(files) };
+      return [name, checkInput(z.object(perMachineSchemas), values, `${subject} on ${name}`)];
+    }),
+  );
+  const supervision = new Supervision(context, 'go()');
+  const runtime = new GoRuntime(world, {
+    build: buildGo(program),
+    args: ({ name }) => settings.get(name)?.args ?? [],
+    env: ({ name }) => settings.get(name)?.env ?? {},
+    mayFail,
+    onAttempt: (attempt) => supervision.noteAttempt(attempt),
+    onExit(host, code, crash) {
+      if (code === 0 || crash !== null || mayFail || host.isTerminating) return;
+      if (!supervision.hadFaults(host.startedAtNs)) reportErrorExit(host, code);
+    },
+  });
+  for (const { machine, number } of context.spawn(runtime, { restart, graceMs })) {
+    const host = new ProcessHost(world, machine, () => undefined);
+    writeFiles('go', host, settings.get(world.nameOf(number))?.files ?? {});
+  }
+  return {
+    startFaults(createNemesis) {
+      if (nemesisOptions === null || nemesisOptions.faults?.includes('preemption') === false) return;
+      const nemesis = createNemesis(`preempt/${context.name}`);
+      const { generic } = targetsOf(nemesis, nemesisOptions);
+      startPreemptions(world, nemesis, machines.filter((machine) => generic.includes(machine)));
+    },
+    finalReads: () => supervision.reportUnreachable(absent),
+  };
+}

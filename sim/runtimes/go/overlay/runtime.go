@@ -1,0 +1,95 @@
+// Added to package runtime. The simulator decides everything: this file only asks it, through the imports of
+// the module "detcd" (see ../process.ts).
+
+package runtime
+
+import (
+	"internal/runtime/sys"
+	"unsafe"
+)
+
+// The registers of a paused process.
+var simSP, simG uint64
+
+// simPause unwinds the WebAssembly stack and returns from _start. The next call of _start continues from here.
+func simPause()
+
+//go:wasmimport detcd symbols
+func simSymbols(pcHeader, gofunc, text uint32)
+
+//go:wasmimport detcd monotonic_clock
+func simMonotonicClock() float64
+
+// simWallClock returns the seconds since 1970.
+//
+//go:wasmimport detcd wall_clock
+//go:noescape
+func simWallClock(ns *int32) float64
+
+//go:wasmimport detcd pick
+func simPick(count uint32) uint32
+
+// simPreempt returns whether the goroutine must wait. The simulator reads its stack from sp on.
+//
+//go:wasmimport detcd preempt
+func simPreempt(sp uint32) bool
+
+// simWait ties the goroutine to the operation that it has just started.
+//
+//go:wasmimport detcd wait
+func simWait(g uint32)
+
+//go:wasmimport detcd result
+func simResult(g uint32) uint32
+
+//go:wasmimport detcd crash
+func simCrash()
+
+func simStart() {
+	module := &firstmoduledata
+	simSymbols(uint32(uintptr(unsafe.Pointer(module.pcHeader))), uint32(module.gofunc), uint32(module.text))
+}
+
+// simAwait blocks the goroutine until the operation that it has just started is complete, and returns its result.
+//
+//go:linkname simAwait syscall.simAwait
+func simAwait() uint32 {
+	id := uint32(uintptr(unsafe.Pointer(getg())))
+	simWait(id)
+	netpollGenericInit()
+	netpollAdjustWaiters(1)
+	gopark(nil, nil, waitReasonIOWait, traceBlockNet, 1)
+	return simResult(id)
+}
+
+// simPoint is a preemption point.
+//
+//go:linkname simPoint
+//go:yeswritebarrierrec
+func simPoint() {
+	gp := getg()
+	if m := gp.m; gp == m.curg && canPreemptM(m) && simPreempt(uint32(sys.GetCallerSP())) {
+		simAwait()
+	}
+}
+
+// simShuffle moves the goroutine that is to run next to the front of the run queue.
+func simShuffle(pp *p) {
+	if count := pp.runqtail - pp.runqhead; count > 1 {
+		size := uint32(len(pp.runq))
+		a, b := pp.runqhead%size, (pp.runqhead+simPick(count))%size
+		pp.runq[a], pp.runq[b] = pp.runq[b], pp.runq[a]
+	}
+}
+
+// simReserve returns memory that the garbage collector does not manage, or nil.
+//
+//go:linkname simReserve syscall.simReserve
+func simReserve(bytes uintptr) (address unsafe.Pointer) {
+	systemstack(func() {
+		lock(&memlock)
+		address = sbrk(bytes)
+		unlock(&memlock)
+	})
+	return address
+}

@@ -1,0 +1,248 @@
+/**
+ * One Go process: an instance of the program's module, in the simulator's own thread. Each call of the module's
+ * `_start` is one turn, which ends when no goroutine can run (see scheduler.ts). To end the process, a system
+ * call throws ProcessEnded through the module, and the instance is dropped.
+ */
+import { msg } from '../../base/message.ts';
+import { fullySimulated, type Process, type ProcessHost } from '../../run/process.ts';
+import type { ConnectionAttempt } from '../../run/supervision.ts';
+import { withLoopLimit } from '../../world/open_call.ts';
+import type { GoBuild } from './build.ts';
+import { catchingFileErrors, fileCalls } from './files.ts';
+import { Descriptors, type Kernel } from './kernel.ts';
+import { type GoCrash, levelOf, parseCrash, StandardStream } from './output.ts';
+import { GoScheduler } from './scheduler.ts';
+import { socketCalls } from './sockets.ts';
+import { type Site, Symbols } from './symbols.ts';
+import { Errno, type Imports, Memory, wasm } from './wasm.ts';
+
+/** What a process is started with, and where it reports. */
+export interface GoStart {
+  readonly build: GoBuild;
+  /** The command line, with the program's name first. */
+  readonly argv: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly onAttempt: (attempt: ConnectionAttempt) => void;
+  /** Called just before the process exits by itself. */
+  onExit(code: number, crash: GoCrash | null): void;
+}
+
+/** The constants of overlay/signal.go. */
+const Disposition = { default: 0, notify: 1, ignore: 2 } as const;
+const sigkill = 9;
+const sigterm = 15;
+/** SIGCHLD, SIGCONT, SIGURG and SIGWINCH do nothing by default, and 0 only tests for the process (kill(2)). */
+const harmlessSignals = [0, 16, 17, 22, 27];
+const sysMadvise = 28;
+const nonBlockingFlag = 4;
+/** The exit code of a Go program that panics. */
+const crashCode = 2;
+
+/** A running Go program. */
+export class GoProcess implements Process, Kernel {
+  readonly host: ProcessHost;
+  readonly memory = new Memory();
+  readonly descriptors = new Descriptors();
+  private readonly start: GoStart;
+  private readonly symbols: Symbols;
+  private readonly scheduler: GoScheduler;
+  private resume: () => void;
+  /** What Go has printed since it began to die, or null. */
+  private crashReport: string[] | null = null;
+  /** Go prints this line before it begins to die. */
+  private fatalError: string | null = null;
+  private readonly dispositions = new Map<number, number>();
+  private readonly pendingSignals: number[] = [];
+  private signalReceiver: ((signal: number) => void) | null = null;
+
+  /** Runs the program until it first pauses. */
+  constructor(host: ProcessHost, start: GoStart) {
+    const { memory, descriptors } = this;
+    const { build } = start;
+    this.host = host;
+    this.start = start;
+    this.symbols = new Symbols(build, memory);
+    this.scheduler = new GoScheduler(host, this.symbols, () => this.runTurn());
+    for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.log(line)));
+    const calls: Imports = {
+      ...this.scheduler.calls,
+      ...this.processCalls(),
+      ...this.descriptorCalls(),
+      ...fileCalls(this),
+      ...socketCalls(this, start.onAttempt),
+    };
+    const imports: Record<string, Imports> = {};
+    for (const { module, name } of wasm.Module.imports(build.module))
+      (imports[module] ??= {})[name] = calls[name] ?? (() => { this.reportUnsupported(`the import ${module}.${name}`); this.exit(1); });
+    const { exports } = new wasm.Instance(build.module, imports);
+    memory.source = exports.memory;
+    this.resume = exports._start;
+    // Timers and sockets of the world can outlive the process, and must not keep its memory.
+    host.onEnd(() => {
+      this.resume = () => undefined;
+      memory.release();
+    });
+    this.runTurn();
+  }
+
+  onTerminate(): void {
+    this.raise(sigterm);
+  }
+
+  block(start: (finish: (errno: number) => void) => void): number {
+    return this.scheduler.block(start);
+  }
+
+  notify(descriptor: number): void {
+    this.scheduler.notify(descriptor);
+  }
+
+  unsupported(feature: string): number {
+    this.scheduler.locateCall((site) => this.reportUnsupported(feature, site));
+    return Errno.ENOSYS;
+  }
+
+  private reportUnsupported(feature: string, site?: Site | null): void {
+    const { world, name: machine } = this.host;
+    const message = msg('go/unsupported', '{machine} uses {feature}, which the Go runtime does not simulate', {
+      machine,
+      feature,
+    });
+    world.report(fullySimulated, message, { ...(site && { location: { file: site.file, line: site.line } }) });
+  }
+
+  private runTurn(): void {
+    // V8 compiles each function when it is first called, so a larger program gets more time.
+    const limitSeconds = 10 + Math.floor(this.start.build.bytes / 2 ** 20);
+    try {
+      withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), this.resume);
+    } catch (error) {
+      this.host.checkRunning();
+      // Linux would send SIGSEGV. A RangeError is an overflow of V8's own stack.
+      if (!(error instanceof wasm.RuntimeError || error instanceof RangeError)) throw error;
+      const site = this.siteInTrace(error.stack ?? '');
+      const location = site && { location: { file: site.file, line: site.line } };
+      this.exit(crashCode, { text: `fatal error: ${error.message}`, stack: [], ...location });
+    }
+  }
+
+  private describeLoop(stack: string, seconds: number): string {
+    const place = this.siteInTrace(stack)?.name ?? this.start.build.program;
+    return `${place}: a goroutine of ${this.host.name} has been in this function for ${seconds} s without blocking. No time passes until it does: to wait, use a channel, time.Sleep or runtime.Gosched.`;
+  }
+
+  /** Returns the innermost function outside the standard library in a JavaScript stack trace. */
+  private siteInTrace(stack: string): Site | undefined {
+    const importCount = wasm.Module.imports(this.start.build.module).length;
+    return [...stack.matchAll(/wasm-function\[(\d+)\]/g)].flatMap(
+      ([, index]) => this.symbols.siteOfFunction(Number(index) - importCount) ?? [],
+    )[0];
+  }
+
+  private log(line: string): void {
+    if (line.startsWith('fatal error: ')) this.fatalError = line;
+    this.crashReport?.push(line);
+    if (line !== '') this.host.log(line, { level: this.crashReport === null ? levelOf(line) : 'error' });
+  }
+
+  private exit(code: number, crash: GoCrash | null = null): void {
+    for (const stream of [1, 2]) this.descriptors.close(stream);
+    this.start.onExit(code, crash);
+    this.host.exit(code);
+    this.host.checkRunning();
+  }
+
+  private raise(signal: number): void {
+    const disposition = signal === sigkill ? undefined : this.dispositions.get(signal);
+    if (disposition === Disposition.notify) {
+      if (!this.pendingSignals.includes(signal)) this.pendingSignals.push(signal);
+      this.host.post(() => this.deliverSignal());
+    } else if (disposition !== Disposition.ignore && !harmlessSignals.includes(signal)) this.exit(128 + signal);
+  }
+
+  private deliverSignal(): void {
+    const { signalReceiver } = this;
+    if (signalReceiver === null || this.pendingSignals.length === 0) return;
+    this.signalReceiver = null;
+    signalReceiver(this.pendingSignals.shift() as number);
+  }
+
+  private processCalls(): Imports {
+    const { host, memory, scheduler, start } = this;
+    const entropy = host.forkRandom().fork('entropy');
+    const env = Object.entries(start.env).map(([name, value]) => `${name}=${value}`);
+    return {
+      ...stringListCalls(memory, 'args', start.argv),
+      ...stringListCalls(memory, 'environ', env),
+      symbols: (header: number, data: number, text: number) => this.symbols.locate(header, data, text),
+      wall_clock(nsAt: number) {
+        const [seconds, ns] = scheduler.readWallClock();
+        memory.setUint32(nsAt, ns);
+        return seconds;
+      },
+      clock_time_get: (_clock: number, _precision: bigint, at: number) =>
+        memory.setUint64(at, scheduler.readWallNs()),
+      random_get(at: number, length: number) {
+        const bytes = memory.bytes(at, length);
+        for (let i = 0; i < length; i++) bytes[i] = entropy.below(256);
+        return 0;
+      },
+      // The runtime calls these two only to give way to other threads.
+      sched_yield: () => 0,
+      poll_oneoff: () => 0,
+      pid: () => host.pid,
+      hostname: (into: number, room: number) => memory.setText(into, room, host.name),
+      crash: () => void (this.crashReport ??= this.fatalError === null ? [] : [this.fatalError]),
+      proc_exit: (code: number) =>
+        this.exit(code & 255, this.crashReport && parseCrash(start.build, this.crashReport)),
+      set_signal: (signal: number, disposition: number) => void this.dispositions.set(signal, disposition),
+      signal_disposition: (signal: number) => this.dispositions.get(signal) ?? Disposition.default,
+      next_signal: () =>
+        this.block((finish) => {
+          this.signalReceiver = finish;
+          if (this.pendingSignals.length > 0) host.post(() => this.deliverSignal());
+        }),
+      kill: (pid: number, signal: number) =>
+        { if (pid !== 0 && pid !== host.pid) return Errno.ESRCH; this.raise(signal); return 0; },
+      unsupported: (at: number, length: number) => this.unsupported(memory.text(at, length)),
+      raw_syscall: (number: number) => (number === sysMadvise ? 0 : this.unsupported(`system call ${number}`)),
+    };
+  }
+
+  private descriptorCalls(): Imports {
+    const { memory, descriptors } = this;
+    const transfer = (direction: 'read' | 'write'): Imports[string] =>
+      catchingFileErrors(
+        (fd: number, vector: number, _count: number, countAt: number) =>
+          descriptors.get(fd)?.[direction](memory.vector(vector), countAt) ?? Errno.EBADF,
+      );
+    return {
+      fd_read: transfer('read'),
+      fd_write: transfer('write'),
+      fd_close: (fd: number) => (descriptors.close(fd) ? 0 : Errno.EBADF),
+      fd_fdstat_set_flags: () => 0,
+      fd_fdstat_get(fd: number, at: number) {
+        const { type, isPollable } = descriptors.get(fd) ?? {};
+        if (type === undefined) return Errno.EBADF;
+        return memory.setUint32(at, type | (isPollable === true ? nonBlockingFlag << 16 : 0));
+      },
+    };
+  }
+}
+
+/** Creates WASI's two calls that pass a list of C strings. */
+function stringListCalls(memory: Memory, name: string, list: readonly string[]): Imports {
+  const strings = list.map((each) => Buffer.from(`${each}\0`));
+  return {
+    [`${name}_sizes_get`]: (countAt: number, bytesAt: number) =>
+      memory.setUint32(countAt, strings.length) + memory.setUint32(bytesAt, Buffer.concat(strings).length),
+    [`${name}_get`](pointersAt: number, at: number) {
+      for (const [index, bytes] of strings.entries()) {
+        memory.setUint32(pointersAt + 4 * index, at);
+        memory.bytes(at, bytes.length).set(bytes);
+        at += bytes.length;
+      }
+      return 0;
+    },
+  };
+}

@@ -1,0 +1,66 @@
+/** The `go` runtime: starts the processes of one build, and reports their panics. */
+import { basename } from 'node:path';
+import { msg, verbatim } from '../../base/message.ts';
+import { fullySimulated, noFailure, type Process, type ProcessHost, type Runtime } from '../../run/process.ts';
+import type { ConnectionAttempt } from '../../run/supervision.ts';
+import type { World } from '../../run/world.ts';
+import type { GoBuild } from './build.ts';
+import type { GoCrash } from './output.ts';
+import { GoProcess } from './process.ts';
+
+/** A value, or a function that returns it at each start. */
+type PerStart<Value> = Value | ((host: ProcessHost) => Value);
+
+/** What a `GoRuntime` runs. */
+export interface GoRuntimeOptions {
+  readonly build: GoBuild;
+  /** The arguments after the program's name (default: none). */
+  readonly args?: PerStart<readonly string[]>;
+  /** The environment, besides HOSTNAME, HOME and PWD. */
+  readonly env?: PerStart<Readonly<Record<string, string>>>;
+  /** Whether a panic is only logged (default false). */
+  readonly mayFail?: boolean;
+  /** Called just before a process exits by itself. `crash` is null unless it panicked. */
+  onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
+  /** Called for each connection that a process starts, and for each name that it cannot find. */
+  onAttempt?(attempt: ConnectionAttempt): void;
+}
+
+const callsShown = 12;
+
+/** Runs one build in one run. */
+export class GoRuntime implements Runtime {
+  readonly name = 'go';
+  private readonly options: GoRuntimeOptions;
+
+  constructor(world: World, options: GoRuntimeOptions) {
+    this.options = options;
+    world.declare(fullySimulated);
+    world.modules.add(options.build.hash);
+  }
+
+  start(host: ProcessHost): Process {
+    const { options } = this;
+    const { build, args = [], env = {}, mayFail = false } = options;
+    const name = basename(build.program.replace(/(?:\/v\d+)?@[^/\\]*$/, ''));
+    return new GoProcess(host, {
+      build,
+      argv: [name, ...(typeof args === 'function' ? args(host) : args)],
+      env: { HOSTNAME: host.name, HOME: '/home', PWD: '/app', ...(typeof env === 'function' ? env(host) : env) },
+      onAttempt: (attempt) => options.onAttempt?.(attempt),
+      onExit(code, crash) {
+        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.
+        if (crash !== null && !mayFail && !host.isTerminating) reportCrash(host, crash);
+        options.onExit?.(host, code, crash);
+      },
+    });
+  }
+}
+
+/** Reports a panic or a fatal error as a violation, with Go's stack. */
+export function reportCrash({ world, name: machine }: ProcessHost, { text, stack, location }: GoCrash): void {
+  world.report(noFailure, msg('go/crash', '{machine} crashed with {text}', { machine, text }), {
+    ...(location && { location }),
+    details: stack.slice(0, callsShown).map((call) => verbatim(`at ${call}`)),
+  });
+}

@@ -1,0 +1,186 @@
+/**
+ * Decides when the goroutines of one process run. Go's runtime does the switching, and asks here:
+ *
+ *     pick      which runnable goroutine is next. The seed decides
+ *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, a reading of the
+ *               clock or the return from a system call. A `preempt` fault decides
+ *     poll      what has happened, once no goroutine can run. If nothing has, the process pauses
+ *
+ * A turn lasts from one pause to the next, and takes no virtual time.
+ */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { msg } from '../../base/message.ts';
+import type { ProcessHost } from '../../run/process.ts';
+import type { RandomStream } from '../../world/random.ts';
+import { drawLatenessNs } from '../../world/time.ts';
+import { formatShortDuration } from '../../faults/fault.ts';
+import type { Site, Symbols } from './symbols.ts';
+import type { Imports } from './wasm.ts';
+
+/** The constants of overlay/netpoll.go and overlay/syscall.go. */
+const noEvent = 0;
+const mustPause = 2;
+const pending = 0xffff;
+
+/** Go's monotonic clock must not start at 0. */
+const uptimeNs = nsPerSecond;
+const billion = 1_000_000_000n;
+/** Deadlines this close count as the same. Each reading moves Go's clock, so they are never equal. */
+const deadlineSlackNs = 10_000;
+
+/**
+ * After this many preemption points in one turn, computing takes time. Otherwise a goroutine that spins until
+ * something happens would keep it from happening. The time doubles for as long as the spinning goes on.
+ */
+const pointsPerSlice = 100_000;
+const sliceNsMin = nsPerMs;
+const sliceNsMax = 128 * nsPerMs;
+
+/** The scheduler and the clocks of one process. */
+export class GoScheduler {
+  private readonly host: ProcessHost;
+  private readonly symbols: Symbols;
+  /** Continues the process until it pauses again. */
+  private readonly runTurn: () => void;
+  private readonly order: RandomStream;
+  private readonly lateness: RandomStream;
+  /** What `poll` has yet to return. */
+  private readonly events: number[] = [];
+  /** The results of completed operations, by goroutine. */
+  private readonly results = new Map<number, number>();
+  /** The newest operation. Go names its goroutine right after the call that started it. */
+  private operation = { goroutine: 0 };
+  /** The last reading. Each is later than the one before, as Go's garbage collector expects. */
+  private clockNs = 0;
+  /** When Go's next timer is due, and the deadline that a timer of the machine is set for. */
+  private deadlineNs = Infinity;
+  private armedNs = Infinity;
+  private points = 0;
+  private onNextPoint: ((site: Site | null) => void) | null = null;
+  private slice = { ns: 0, endNs: -Infinity };
+
+  constructor(host: ProcessHost, symbols: Symbols, runTurn: () => void) {
+    this.host = host;
+    this.symbols = symbols;
+    this.runTurn = runTurn;
+    this.order = host.forkRandom().fork('goroutines');
+    this.lateness = host.forkRandom().fork('timers');
+  }
+
+  /** See `Kernel.block`. */
+  block(start: (finish: (errno: number) => void) => void): number {
+    const operation = (this.operation = { goroutine: 0 });
+    start((errno) => {
+      this.results.set(operation.goroutine, errno);
+      this.deliver(operation.goroutine);
+    });
+    return pending;
+  }
+
+  /** See `Kernel.notify`. */
+  notify(descriptor: number): void {
+    this.deliver(2 * descriptor + 1);
+  }
+
+  /** Calls back with the line that has made the current system call, as the call returns. */
+  locateCall(callback: (site: Site | null) => void): void {
+    this.onNextPoint = callback;
+  }
+
+  get calls(): Imports {
+    return {
+      pick: (count: number) => this.order.below(count),
+      preempt: (sp: number) => this.preempt(sp),
+      poll: (delayNs: number) => this.poll(delayNs),
+      wait: (goroutine: number) => void (this.operation.goroutine = goroutine),
+      result: (goroutine: number) => this.results.get(goroutine),
+      monotonic_clock: () => uptimeNs + this.readClock(),
+    };
+  }
+
+  /** Returns the wall-clock time. */
+  readWallNs(): bigint {
+    return this.host.wallNs() + BigInt(this.readClock() - this.host.nowNs());
+  }
+
+  /** Returns the wall-clock time as whole seconds and the rest. */
+  readWallClock(): readonly [seconds: number, ns: number] {
+    const ns = this.readWallNs();
+    return [Number(ns / billion), Number(ns % billion)];
+  }
+
+  private readClock(): number {
+    return (this.clockNs = Math.max(this.clockNs + 1, this.host.nowNs()));
+  }
+
+  private deliver(event: number): void {
+    this.events.push(event);
+    this.runTurn();
+  }
+
+  /** A negative delay has no limit. */
+  private poll(delayNs: number): number {
+    const event = this.events.shift();
+    if (event !== undefined || delayNs === 0) return event ?? noEvent;
+    this.points = 0;
+    this.deadlineNs = delayNs < 0 ? Infinity : this.clockNs + delayNs;
+    this.arm();
+    return mustPause;
+  }
+
+  /** A machine's timer cannot be cancelled, so a later deadline waits for the timer that is already set. */
+  private arm(): void {
+    const { host, deadlineNs } = this;
+    // A timer beyond 2^52 ns, which is 52 days, cannot be scheduled and would never fire.
+    if (deadlineNs >= this.armedNs - deadlineSlackNs || deadlineNs > 2 ** 52) return;
+    this.armedNs = deadlineNs;
+    const fire = (): void => {
+      if (this.armedNs !== deadlineNs) return;
+      this.armedNs = Infinity;
+      if (this.deadlineNs <= host.nowNs()) this.runTurn();
+      else this.arm();
+    };
+    host.setTimer(Math.max(0, deadlineNs - host.nowNs()) + drawLatenessNs(this.lateness), fire, -1);
+  }
+
+  private preempt(sp: number): boolean {
+    this.onNextPoint?.(this.symbols.siteOnStack(sp));
+    this.onNextPoint = null;
+    const stallNs = ++this.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
+    if (stallNs > 0) this.block((finish) => this.host.post(() => finish(0), stallNs));
+    return stallNs > 0;
+  }
+
+  private drawStallNs(sp: number): number {
+    const { world, machine } = this.host;
+    const { preemption } = machine;
+    const { nowNs } = world.scheduler;
+    if (preemption === null || nowNs >= preemption.endNs) return 0;
+    const line = this.symbols.siteOnStack(sp)?.name;
+    const stallNs = line === undefined ? 0 : preemption.drawStallNs(line, nowNs);
+    if (line === undefined || stallNs === 0) return 0;
+    world.stalledLines.add(line);
+    // Without `lines` there can be thousands.
+    if (preemption.settings.lines !== undefined && world.recorder !== null) {
+      const time = formatShortDuration(stallNs);
+      world.recorder.addServiceEvent(machine, msg('go/stall', 'a goroutine stalls for {time} at {line}', { time, line }));
+    }
+    return stallNs;
+  }
+
+  /** Returns how long the last `pointsPerSlice` points took. */
+  private endSlice(sp: number): number {
+    const { world, name: machine } = this.host;
+    const { nowNs } = world.scheduler;
+    const ns = nowNs > this.slice.endNs ? sliceNsMin : Math.min(2 * this.slice.ns, sliceNsMax);
+    const site = this.symbols.siteOnStack(sp);
+    if (ns === sliceNsMax && this.slice.ns < ns && site !== null)
+      world.warn(
+        msg('go/spinning', '{machine} computes without ever blocking. If that is a busy loop, it slows the run down.', { machine }),
+        { location: { file: site.file, line: site.line } },
+      );
+    this.points = 0;
+    this.slice = { ns, endNs: nowNs + ns };
+    return ns;
+  }
+}

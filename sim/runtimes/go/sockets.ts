@@ -1,0 +1,193 @@
+/**
+ * The network calls of a Go process (see overlay/net.go): TCP and Unix stream sockets, and lookups of addresses.
+ * Sockets never block. Go's poller waits for them.
+ */
+import type { ConnectionAttempt } from '../../run/supervision.ts';
+import { addressOf, isFormerAddress } from '../../world/dns.ts';
+import { ipOf, isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts';
+import type { TcpListener } from '../../world/tcp.ts';
+import { defaultKeepAlive, type TcpSocket } from '../../world/tcp_socket.ts';
+import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
+import { Errno, type Imports } from './wasm.ts';
+
+/** The options that have an effect, as `level/option`. The others only tune performance. */
+const Option = {
+  keepAlive: '1/9',
+  linger: '1/13',
+  reusePort: '1/15',
+  idleSeconds: '6/4',
+  intervalSeconds: '6/5',
+  probes: '6/6',
+} as const;
+const Shutdown = { read: 1, write: 2 } as const;
+
+/** A socket that is new, listening or connected. */
+class Socket implements Descriptor {
+  readonly type = FileTypes.socket;
+  readonly isPollable = true;
+  readonly number: number;
+  readonly network: string;
+  readonly options = new Map<string, number>();
+  connection: TcpSocket | null = null;
+  listener: (TcpListener & { readonly address: SocketAddress }) | null = null;
+  /** The connections that wait for `accept`. */
+  readonly backlog: TcpSocket[] = [];
+  isReadShut = false;
+  private readonly kernel: Kernel;
+
+  constructor(kernel: Kernel, network: string) {
+    this.kernel = kernel;
+    this.network = network;
+    this.number = kernel.descriptors.add(this);
+  }
+
+  attach(connection: TcpSocket): void {
+    this.connection = connection;
+    connection.watch(() => this.kernel.notify(this.number));
+  }
+
+
+  setOption(name: string, value: number): void {
+    const { options } = this;
+    options.set(name, value);
+    const { idleSeconds, intervalSeconds, probes } = defaultKeepAlive;
+    if ((options.get(Option.keepAlive) ?? 0) === 0) this.connection?.setKeepAlive(null);
+    else
+      this.connection?.setKeepAlive({
+        idleSeconds: options.get(Option.idleSeconds) ?? idleSeconds,
+        intervalSeconds: options.get(Option.intervalSeconds) ?? intervalSeconds,
+        probes: options.get(Option.probes) ?? probes,
+      });
+  }
+
+  read(into: Uint8Array, countAt: number): number {
+    const result = this.connection === null ? 'ENOTCONN' : this.connection.read(into.length);
+    const bytes = result === 'EAGAIN' && this.isReadShut ? null : result;
+    if (typeof bytes === 'string') return Errno[bytes];
+    if (bytes !== null) into.set(bytes);
+    return this.kernel.memory.setUint32(countAt, bytes?.length ?? 0);
+  }
+
+  write(bytes: Uint8Array, countAt: number): number {
+    const count = this.connection?.write(bytes) ?? 'ENOTCONN';
+    if (typeof count === 'string') return Errno[count];
+    return count === 0 && bytes.length > 0 ? Errno.EAGAIN : this.kernel.memory.setUint32(countAt, count);
+  }
+
+  close(): void {
+    this.listener?.close();
+    for (const each of this.backlog) each.close('reset');
+    this.connection?.close(this.options.get(Option.linger) === 0 ? 'reset' : 'close');
+  }
+}
+
+/** Parses `ip:port`, `[ip]:port` or `:port`. */
+function parseAddress(text: string): { readonly ip: string; readonly port: number } {
+  const colon = text.lastIndexOf(':');
+  return { ip: text.slice(0, Math.max(0, colon)).replace(/^\[|\]$/g, ''), port: Number(text.slice(colon + 1)) };
+}
+
+function formatAddress(address: SocketAddress): string {
+  if (typeof address.port === 'string') return address.port;
+  const ip = ipOf(address);
+  return `${ip.includes(':') ? `[${ip}]` : ip}:${address.port}`;
+}
+
+/** Creates the calls. `onAttempt` learns of each connection, and of each name that does not exist. */
+export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttempt) => void): Imports {
+  const { host, memory, descriptors } = kernel;
+  const { world } = host;
+  const machine = host.machine.number;
+  const onSocket =
+    <Args extends unknown[]>(call: (socket: Socket, ...args: Args) => number) =>
+    (fd: number, ...args: Args): number => {
+      const socket = descriptors.get(fd);
+      if (socket instanceof Socket) return call(socket, ...args);
+      return socket === undefined ? Errno.EBADF : Errno.ENOTSOCK;
+    };
+  const isOwn = (ip: string): boolean => isLoopback(ip) || isWildcard(ip) || ip === addressOf(machine);
+
+  function listen(socket: Socket, address: SocketAddress): number {
+    const accept = (connection: TcpSocket): void => {
+      socket.backlog.push(connection);
+      kernel.notify(socket.number);
+    };
+    const isShared = (socket.options.get(Option.reusePort) ?? 0) !== 0;
+    const listener = host.tcp.listen(address.port, accept, { ip: address.ip ?? '::', isShared });
+    if (listener === null) return Errno.EADDRINUSE;
+    socket.listener = { ...listener, address: { ...address, port: listener.port } };
+    return 0;
+  }
+
+  function connectTcp(socket: Socket, from: string, to: string): number {
+    const [local, { ip, port }] = [parseAddress(from), parseAddress(to)];
+    if (local.ip !== '' && !isOwn(local.ip)) return Errno.EADDRNOTAVAIL;
+    if (local.port !== 0 && host.tcp.isListening(local.port)) return Errno.EADDRINUSE;
+    if (ip.includes(':') && !isLoopback(ip)) return Errno.ENETUNREACH;
+    const remote = isLoopback(ip) ? { machine, port, ip } : { machine: world.dns.resolve(ip)[0] ?? 0, port };
+    socket.attach(host.tcp.connect(remote, local.port === 0 ? {} : { port: local.port }));
+    const name = isLoopback(ip) ? 'localhost' : remote.machine === 0 ? ip : world.nameOf(remote.machine);
+    if (!isFormerAddress(ip)) onAttempt({ caller: machine, name, port, machines: [remote.machine] });
+    return Errno.EINPROGRESS;
+  }
+
+  return {
+    socket: (at: number, length: number) => new Socket(kernel, memory.text(at, length)).number,
+    listen: onSocket((socket, at: number, length: number) => {
+      const text = memory.text(at, length);
+      if (socket.network === 'unix') return listen(socket, { machine, port: text });
+      const { ip, port } = parseAddress(text);
+      if (ip !== '' && !isOwn(ip)) return Errno.EADDRNOTAVAIL;
+      // For any wildcard, Go listens on both protocols unless the network is `tcp4`.
+      const everywhere = socket.network === 'tcp4' ? '0.0.0.0' : '::';
+      return listen(socket, { machine, port, ip: ip === '' || isWildcard(ip) ? everywhere : ip });
+    }),
+    connect: onSocket((socket, fromAt: number, fromLength: number, toAt: number, toLength: number) => {
+      const to = memory.text(toAt, toLength);
+      if (socket.network !== 'unix') return connectTcp(socket, memory.text(fromAt, fromLength), to);
+      socket.attach(host.tcp.connect({ machine, port: to }));
+      return Errno.EINPROGRESS;
+    }),
+    connect_result: onSocket(({ connection }) => {
+      if (connection === null) return Errno.ENOTCONN;
+      if (connection.isConnecting) return Errno.EINPROGRESS;
+      const error = connection.takeError();
+      return error === null ? 0 : Errno[error];
+    }),
+    sock_accept: onSocket(({ backlog, network }, _flags: number, resultAt: number) => {
+      const connection = backlog.shift();
+      if (connection === undefined) return Errno.EAGAIN;
+      const accepted = new Socket(kernel, network);
+      accepted.attach(connection);
+      return memory.setUint32(resultAt, accepted.number);
+    }),
+    sock_shutdown: onSocket((socket, how: number) => {
+      if (socket.connection?.isEstablished !== true) return Errno.ENOTCONN;
+      if ((how & Shutdown.write) !== 0) socket.connection.shutDown();
+      socket.isReadShut ||= (how & Shutdown.read) !== 0;
+      socket.connection.wake();
+      return 0;
+    }),
+    socket_address: onSocket(({ connection, listener }, isRemote: number, into: number, room: number) => {
+      const address = isRemote === 0 ? (connection?.local ?? listener?.address) : connection?.remote;
+      return address === undefined ? 0 : memory.setText(into, room, formatAddress(address));
+    }),
+    set_socket_option: onSocket((socket, level: number, option: number, value: number) => {
+      socket.setOption(`${level}/${option}`, value);
+      return 0;
+    }),
+    look_up(at: number, length: number, into: number, room: number) {
+      const name = memory.text(at, length);
+      const respond = (addresses: readonly string[]): void =>
+        void memory.setText(into, room, addresses.map((each) => `${each} `).join(''));
+      // It is in /etc/hosts, so no fault affects it.
+      if (/^localhost\.?$/i.test(name)) { respond(['127.0.0.1']); return 0; }
+      const { result, delayNs } = world.resolver.lookUp(machine, name);
+      if (result === 'EAI_NONAME') onAttempt({ caller: machine, name, port: null, machines: [] });
+      // Now, because the goroutine's stack may move while it waits.
+      if (typeof result !== 'string') respond(result);
+      const errno = result === 'EAI_AGAIN' ? Errno.EAGAIN : result === 'EAI_NONAME' ? Errno.ENOENT : 0;
+      return kernel.block((finish) => host.post(() => finish(errno), delayNs));
+    },
+  };
+}

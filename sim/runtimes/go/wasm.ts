@@ -1,0 +1,126 @@
+/** WebAssembly's API, which TypeScript declares only for browsers, and access to a Go process's memory. */
+
+/** A compiled module. */
+export interface WasmModule {
+  readonly [Symbol.toStringTag]: 'WebAssembly.Module';
+}
+
+/** The functions that a module imports, by name. Integers arrive signed, and 64-bit ones as bigints. */
+export type Imports = Record<string, (...args: never[]) => unknown>;
+
+interface WasmApi {
+  readonly Module: {
+    new (bytes: Uint8Array): WasmModule;
+    imports(module: WasmModule): { readonly module: string; readonly name: string }[];
+  };
+  readonly Instance: new (
+    module: WasmModule,
+    imports: Record<string, Imports>,
+  ) => { readonly exports: { readonly memory: { readonly buffer: ArrayBuffer }; readonly _start: () => void } };
+  readonly RuntimeError: ErrorConstructor;
+}
+
+export const wasm = Reflect.get(globalThis, 'WebAssembly') as WasmApi;
+
+/** WASI's error numbers. */
+export const Errno = {
+  EACCES: 2,
+  EADDRINUSE: 3,
+  EADDRNOTAVAIL: 4,
+  EAGAIN: 6,
+  EBADF: 8,
+  EBUSY: 10,
+  ECONNREFUSED: 14,
+  ECONNRESET: 15,
+  EEXIST: 20,
+  EFBIG: 22,
+  EHOSTUNREACH: 23,
+  EINPROGRESS: 26,
+  EINVAL: 28,
+  EIO: 29,
+  EISDIR: 31,
+  ELOOP: 32,
+  EMFILE: 33,
+  ENAMETOOLONG: 37,
+  ENETUNREACH: 40,
+  ENODEV: 43,
+  ENOENT: 44,
+  ENOSPC: 51,
+  ENOSYS: 52,
+  ENOTCONN: 53,
+  ENOTDIR: 54,
+  ENOTEMPTY: 55,
+  ENOTSOCK: 57,
+  EPERM: 63,
+  EPIPE: 64,
+  EROFS: 69,
+  ESPIPE: 70,
+  ESRCH: 71,
+  ETIMEDOUT: 73,
+} as const;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** The linear memory of a process. Addresses may be negative, as imports receive those above 2 GiB. */
+export class Memory {
+  /** Set once the module is instantiated. */
+  source: { readonly buffer: ArrayBuffer } = { buffer: new ArrayBuffer(0) };
+  private all = new Uint8Array(0);
+  private data = new DataView(this.all.buffer);
+
+  /** Use it at once: it is detached when the memory grows. */
+  get view(): DataView {
+    if (this.all.length === 0) {
+      this.all = new Uint8Array(this.source.buffer);
+      this.data = new DataView(this.source.buffer);
+    }
+    return this.data;
+  }
+
+  /** Lets the garbage collector free the memory. */
+  release(): void {
+    this.source = { buffer: new ArrayBuffer(0) };
+    this.all = new Uint8Array(0);
+    this.data = new DataView(this.all.buffer);
+  }
+
+  /** Returns the bytes themselves, not a copy. */
+  bytes(address: number, length: number): Uint8Array {
+    return new Uint8Array(this.view.buffer, address >>> 0, length);
+  }
+
+  /** Returns the bytes of a WASI `iovec`. Go always passes exactly one. */
+  vector(address: number): Uint8Array {
+    return this.bytes(this.uint32(address), this.uint32(address + 4));
+  }
+
+  text(address: number, length: number): string {
+    return decoder.decode(this.bytes(address, length));
+  }
+
+  /** Writes as much of a string as fits, and returns the number of bytes. */
+  setText(address: number, lengthMax: number, text: string): number {
+    return encoder.encodeInto(text, this.bytes(address, lengthMax)).written;
+  }
+
+  uint32(address: number): number {
+    return this.view.getUint32(address >>> 0, true);
+  }
+
+  /** Reads a 64-bit integer that is below 2^53. */
+  uint64(address: number): number {
+    return this.uint32(address) + this.uint32(address + 4) * 2 ** 32;
+  }
+
+  /** Returns 0, which a system call can return as its success. */
+  setUint32(address: number, value: number): 0 {
+    this.view.setUint32(address >>> 0, value, true);
+    return 0;
+  }
+
+  setUint64(address: number, value: number | bigint): 0 {
+    this.view.setBigUint64(address >>> 0, BigInt(value), true);
+    return 0;
+  }
+}

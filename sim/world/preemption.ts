@@ -1,0 +1,53 @@
+/**
+ * Stalls of single threads. Linux may take the CPU from a thread at any instruction, for any time. For a program
+ * without data races, that is the same as a stall just before its next synchronization, so a runtime asks only at
+ * those preemption points.
+ *
+ * Each source line draws from a random stream of its own. So when the shrinker takes away other lines or a part
+ * of the time, the nth visit to a line still stalls as it did.
+ */
+import { RandomStream } from './random.ts';
+
+/** The parameters of a `preempt` fault. */
+export interface PreemptionSettings {
+  readonly seed: number;
+  /** One visit in this many stalls. */
+  readonly oneIn: number;
+  /** A stall lasts between half of this and all of it. */
+  readonly stallNs: number;
+  /** The stalls start this long after the fault, and go on for `forNs`. */
+  readonly afterNs?: number;
+  readonly forNs: number;
+  /** Only these lines stall, each as `file:line` (default: all). Leading directories may be left out. */
+  readonly lines?: readonly string[];
+}
+
+/** One `preempt` fault in effect. */
+export class Preemption {
+  readonly settings: PreemptionSettings;
+  /** In true time. */
+  readonly endNs: number;
+  private readonly startNs: number;
+  /** Null for a line that never stalls. */
+  private readonly streams = new Map<string, RandomStream | null>();
+
+  constructor(settings: PreemptionSettings, nowNs: number) {
+    this.settings = settings;
+    this.startNs = nowNs + (settings.afterNs ?? 0);
+    this.endNs = this.startNs + settings.forNs;
+  }
+
+  /** Returns how long a thread stalls that reaches `line` now, before `endNs`. It is usually 0. */
+  drawStallNs(line: string, nowNs: number): number {
+    const { seed, oneIn, stallNs, lines } = this.settings;
+    let random = this.streams.get(line);
+    if (random === undefined) {
+      const isSelected = lines?.some((each) => `/${line}`.endsWith(`/${each}`)) ?? true;
+      random = isSelected ? new RandomStream(`preempt/${seed}/${line}`) : null;
+      this.streams.set(line, random);
+    }
+    if (random === null || !random.chance(1, oneIn)) return 0;
+    const ns = random.between(Math.ceil(stallNs / 2), stallNs);
+    return nowNs < this.startNs ? 0 : ns;
+  }
+}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"io"
+	"net"
+	"os"
+	"time"
+)
+
+func echo() {
+	listener := must(net.Listen("tcp", ":7"))
+	for {
+		connection := must(listener.Accept())
+		go func() {
+			io.Copy(connection, connection)
+			connection.Close()
+		}()
+	}
+}
+
+// dial calls the echo server once a second.
+func dial() {
+	for range time.Tick(time.Second) {
+		connection, err := net.DialTimeout("tcp", os.Args[2], 500*time.Millisecond)
+		if err != nil {
+			report("dial", "result", err)
+			continue
+		}
+		connection.SetDeadline(time.Now().Add(300 * time.Millisecond))
+		connection.Write([]byte("ping"))
+		connection.(*net.TCPConn).CloseWrite()
+		response, _ := io.ReadAll(connection)
+		report("dial", "result", string(response)+" from "+connection.RemoteAddr().String())
+		connection.Close()
+	}
+}
+
+// flood sends more than the buffers hold.
+func flood() {
+	time.Sleep(100 * time.Millisecond)
+	connection := must(net.Dial("tcp", os.Args[2]))
+	go func() {
+		must(connection.Write(make([]byte, 3<<20)))
+		connection.(*net.TCPConn).CloseWrite()
+	}()
+	report("flood", "bytes", must(io.Copy(io.Discard, connection)))
+}
