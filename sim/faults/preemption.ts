@@ -39,10 +39,14 @@ export const preempt = fault('preempt', {
   stallNs: wholeNumber(1, nsPerSecond),
   afterNs: nanoseconds.optional(),
   forNs: nanoseconds,
-  lines: z.array(z.string().regex(/.:\d+$/, 'a file and a line, such as store.go:42')).readonly().optional(),
+  lines: z
+    .array(z.string().regex(/.:\d+$/, 'a file and a line, such as store.go:42'))
+    .readonly()
+    .optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
-  permits: (world, { member, forNs }) => forNs > 0 || (world.machine(member).preemption?.endNs ?? 0) > world.nowNs,
+  permits: (world, { member, forNs }) =>
+    forNs > 0 || (world.machine(member).preemption?.endNs ?? 0) > world.nowNs,
   apply(world, action) {
     world.machine(action.member).preemption = action.forNs === 0 ? null : new Preemption(action, world.nowNs);
   },
@@ -53,21 +57,28 @@ export const preempt = fault('preempt', {
     const machine = nameOf(member);
     if (forNs === 0) return msg('fault/preempt-end', 'stop preempting {machine}', { machine });
     const during = formatShortDuration(forNs);
-    return msg('fault/preempt', 'stall goroutines of {machine} for up to {stall} at {where}, 1 time in {oneIn}, {when}', {
-      machine,
-      stall: formatShortDuration(stallNs),
-      where:
-        lines === undefined
-          ? msg('fault/preempt-anywhere', 'any line')
-          : lines.length > linesShown
-            ? msg('fault/preempt-lines', '{count} lines', { count: lines.length })
-            : lines.join(', '),
-      oneIn,
-      when:
-        afterNs === 0
-          ? msg('fault/preempt-during', 'during {during}', { during })
-          : msg('fault/preempt-later', 'during {during} from {after} later', { during, after: formatShortDuration(afterNs) }),
-    });
+    return msg(
+      'fault/preempt',
+      'stall goroutines of {machine} for up to {stall} at {where}, 1 time in {oneIn}, {when}',
+      {
+        machine,
+        stall: formatShortDuration(stallNs),
+        where:
+          lines === undefined
+            ? msg('fault/preempt-anywhere', 'any line')
+            : lines.length > linesShown
+              ? msg('fault/preempt-lines', '{count} lines', { count: lines.length })
+              : lines.join(', '),
+        oneIn,
+        when:
+          afterNs === 0
+            ? msg('fault/preempt-during', 'during {during}', { during })
+            : msg('fault/preempt-later', 'during {during} from {after} later', {
+                during,
+                after: formatShortDuration(afterNs),
+              }),
+      },
+    );
   },
   flag: (actions, nameOf) =>
     faultLabel(

@@ -133,15 +133,15 @@ export class Supervision {
 
 /** Reports an exit that no fault explains, with the machine's last lines. */
 export function reportErrorExit({ world, name: machine }: ProcessHost, code: number): void {
-    const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
-    world.report(
-      noFailure,
-      msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
-      {
-        details: lines.map(({ atNs, text }) =>
-          msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
-        ),
-        evidence: lines.map(({ event }) => event),
-      },
-    );
-  }
+  const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
+  world.report(
+    noFailure,
+    msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
+    {
+      details: lines.map(({ atNs, text }) =>
+        msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
+      ),
+      evidence: lines.map(({ event }) => event),
+    },
+  );
+}

@@ -133,7 +133,11 @@ function createRequiringModule(program: string, scratch: string): Target {
 /** Returns the main package, last, and all that it imports. */
 function listPackages(program: string, target: Target): GoPackage[] {
   const fields = 'ImportPath,Name,Dir,Standard,GoFiles,SFiles,EmbedFiles,IgnoredGoFiles,Module';
-  const json = runGo(['list', '-e', '-deps', `-json=${fields}`, target.package], target.directory, target.env);
+  const json = runGo(
+    ['list', '-e', '-deps', `-json=${fields}`, target.package],
+    target.directory,
+    target.env,
+  );
   const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
   const needingC = packages.find(needsCgo);
   if (needingC !== undefined)

@@ -140,7 +140,12 @@ class Files {
 /** Creates the calls. Call it when the standard streams are the only descriptors. */
 export function fileCalls(kernel: Kernel): Imports {
   const files = new Files(kernel);
-  const calls = { ...descriptorCalls(files), ...nameCalls(files), ...lockCalls(files), ...mappingCalls(files) };
+  const calls = {
+    ...descriptorCalls(files),
+    ...nameCalls(files),
+    ...lockCalls(files),
+    ...mappingCalls(files),
+  };
   return Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, catchingFileErrors(call)]));
 }
 
@@ -218,7 +223,15 @@ function nameCalls(files: Files): Imports {
   return {
     create_mode: (mode: number) => files.setNextMode(mode),
     path_open(
-directory: number, lookup: number, at: number, length: number, how: number, rights: bigint, _inherited: bigint, flags: number, resultAt: number
+      directory: number,
+      lookup: number,
+      at: number,
+      length: number,
+      how: number,
+      rights: bigint,
+      _inherited: bigint,
+      flags: number,
+      resultAt: number,
     ) {
       const options = {
         read: (rights & Right.read) !== 0n || (how & Open.directory) !== 0,
@@ -231,7 +244,12 @@ directory: number, lookup: number, at: number, length: number, how: number, righ
         noFollow: lookup !== followsSymlinks,
         mode: files.takeMode(),
       };
-      const file = new OpenFile(kernel, files.pathOf(directory, at, length), options, (flags & Flag.sync) !== 0);
+      const file = new OpenFile(
+        kernel,
+        files.pathOf(directory, at, length),
+        options,
+        (flags & Flag.sync) !== 0,
+      );
       return memory.setUint32(resultAt, kernel.descriptors.add(file));
     },
     path_create_directory: onPath((path) => host.files.mkdir(path, files.takeMode())),
@@ -243,14 +261,31 @@ directory: number, lookup: number, at: number, length: number, how: number, righ
       host.files.link(files.pathOf(from, at, length), files.pathOf(...to)),
     path_symlink: (at: number, length: number, ...link: Path) =>
       host.files.symlink(memory.text(at, length), files.pathOf(...link)),
-    path_readlink(directory: number, at: number, length: number, into: number, room: number, countAt: number) {
+    path_readlink(
+      directory: number,
+      at: number,
+      length: number,
+      into: number,
+      room: number,
+      countAt: number,
+    ) {
       const target = host.files.readlink(files.pathOf(directory, at, length));
       return memory.setUint32(countAt, memory.setText(into, room, target));
     },
     path_filestat_get: (directory: number, lookup: number, at: number, length: number, into: number) =>
-      writeStatus(kernel, into, host.files.stat(files.pathOf(directory, at, length), lookup === followsSymlinks)),
-    path_filestat_set_times: (fd: number, _: number, at: number, length: number, atimeNs: bigint, mtimeNs: bigint) =>
-      host.files.setAttributes(files.pathOf(fd, at, length), { atimeNs, mtimeNs }),
+      writeStatus(
+        kernel,
+        into,
+        host.files.stat(files.pathOf(directory, at, length), lookup === followsSymlinks),
+      ),
+    path_filestat_set_times: (
+      fd: number,
+      _: number,
+      at: number,
+      length: number,
+      atimeNs: bigint,
+      mtimeNs: bigint,
+    ) => host.files.setAttributes(files.pathOf(fd, at, length), { atimeNs, mtimeNs }),
     chmod: (fd: number, at: number, length: number, mode: number) =>
       host.files.setAttributes(length === 0 ? files.get(fd).number : files.pathOf(fd, at, length), {
         mode: mode & 0o7777,
@@ -272,7 +307,9 @@ function lockCalls(files: Files): Imports {
       owners.add(owner);
       if (owner.shared.tryLock(request)) return 0;
       if (operation !== how) return Errno.EAGAIN;
-      return kernel.block((finish) => owner.shared.awaitLock(request, () => kernel.host.post(() => finish(0))));
+      return kernel.block((finish) =>
+        owner.shared.awaitLock(request, () => kernel.host.post(() => finish(0))),
+      );
     },
   };
 }
@@ -290,10 +327,12 @@ function mappingCalls(files: Files): Imports {
   return {
     mmap_needs: (length: number) => (findFree(length) < 0 ? bytesFor(length) : 0),
     mmap(fd: number, offset: number, length: number, protection: number, flags: number, addressAt: number) {
-      if (memory.uint32(addressAt) !== 0) free.push({ address: memory.uint32(addressAt), bytes: bytesFor(length) });
+      if (memory.uint32(addressAt) !== 0)
+        free.push({ address: memory.uint32(addressAt), bytes: bytesFor(length) });
       if (length <= 0 || offset < 0 || offset % 4096 !== 0) return Errno.EINVAL;
       const file = (flags & mapAnonymous) === 0 ? files.get(fd) : null;
-      if (file === null && length > windowBytesMax) return kernel.unsupported('anonymous mappings of this size');
+      if (file === null && length > windowBytesMax)
+        return kernel.unsupported('anonymous mappings of this size');
       if (file !== null && file.type !== FileTypes.file) return Errno.ENODEV;
       if (file !== null && file.options.read !== true) return Errno.EACCES;
       if (file !== null && (protection & protectionWrite) !== 0)

@@ -102,7 +102,9 @@ export function go(program: string, options: GoOptions = {}): GoService {
   checkInput(optionsSchema, options, subject);
   const found = isReleased(program) ? program : findProgram('go', program, new Error().stack);
   if (isReleased(program) && !/@v\d+\.\d+\.\d+/.test(program))
-    throw new UsageError(`${subject}: name an exact version, such as @v1.2.3, so that a seed always gives the same run.`);
+    throw new UsageError(
+      `${subject}: name an exact version, such as @v1.2.3, so that a seed always gives the same run.`,
+    );
   if (!isReleased(program) && !statSync(found).isDirectory())
     throw new UsageError(`${subject}: this is a file: name the directory of its package.`);
   const { count = 1, env } = options;
@@ -155,7 +157,11 @@ function createInstance(
       if (nemesisOptions === null || nemesisOptions.faults?.includes('preemption') === false) return;
       const nemesis = createNemesis(`preempt/${context.name}`);
       const { generic } = targetsOf(nemesis, nemesisOptions);
-      startPreemptions(world, nemesis, machines.filter((machine) => generic.includes(machine)));
+      startPreemptions(
+        world,
+        nemesis,
+        machines.filter((machine) => generic.includes(machine)),
+      );
     },
     finalReads: () => supervision.reportUnreachable(absent),
   };

@@ -118,7 +118,8 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     setReadBuffer: 'return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_RCVBUF, bytes)',
     setWriteBuffer: 'return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_SNDBUF, bytes)',
     setLinger: 'return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_LINGER, sec)',
-    setKeepAlive: 'on := 0; if keepalive { on = 1 }; return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_KEEPALIVE, on)',
+    setKeepAlive:
+      'on := 0; if keepalive { on = 1 }; return fd.simSetOption(syscall.SOL_SOCKET, syscall.SO_KEEPALIVE, on)',
   },
   'net/tcpsockopt_stub.go': {
     setNoDelay: 'return nil',
@@ -143,7 +144,11 @@ export function standardOverlay({ root, version }: Toolchain): Overlay {
   };
   for (const [file, functions] of Object.entries(prologues))
     for (const [name, statement] of Object.entries(functions))
-      edit(file, new RegExp(`^func (?:\\([^)]*\\) )?${name}\\(.*?\\{`, 'm'), (head) => `${head} ${statement};`);
+      edit(
+        file,
+        new RegExp(`^func (?:\\([^)]*\\) )?${name}\\(.*?\\{`, 'm'),
+        (head) => `${head} ${statement};`,
+      );
   edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => own('pause.s'));
   edit('net/fd_fake.go', /netfd = newFD.*/, (line) => `${line}; netfd.simName(fd)`);
   edit('net/fd_fake.go', /"fd_(?:read|write)"/g, (name) => name.replace('fd_', ''));

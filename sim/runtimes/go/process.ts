@@ -73,7 +73,12 @@ export class GoProcess implements Process, Kernel {
     };
     const imports: Record<string, Imports> = {};
     for (const { module, name } of wasm.Module.imports(build.module))
-      (imports[module] ??= {})[name] = calls[name] ?? (() => { this.reportUnsupported(`the import ${module}.${name}`); this.exit(1); });
+      (imports[module] ??= {})[name] =
+        calls[name] ??
+        (() => {
+          this.reportUnsupported(`the import ${module}.${name}`);
+          this.exit(1);
+        });
     const { exports } = new wasm.Instance(build.module, imports);
     memory.source = exports.memory;
     this.resume = exports._start;
@@ -104,11 +109,17 @@ export class GoProcess implements Process, Kernel {
 
   private reportUnsupported(feature: string, site?: Site | null): void {
     const { world, name: machine } = this.host;
-    const message = msg('go/unsupported', '{machine} uses {feature}, which the Go runtime does not simulate', {
-      machine,
-      feature,
+    const message = msg(
+      'go/unsupported',
+      '{machine} uses {feature}, which the Go runtime does not simulate',
+      {
+        machine,
+        feature,
+      },
+    );
+    world.report(fullySimulated, message, {
+      ...(site && { location: { file: site.file, line: site.line } }),
     });
-    world.report(fullySimulated, message, { ...(site && { location: { file: site.file, line: site.line } }) });
   }
 
   private runTurn(): void {
@@ -157,7 +168,8 @@ export class GoProcess implements Process, Kernel {
     if (disposition === Disposition.notify) {
       if (!this.pendingSignals.includes(signal)) this.pendingSignals.push(signal);
       this.host.post(() => this.deliverSignal());
-    } else if (disposition !== Disposition.ignore && !harmlessSignals.includes(signal)) this.exit(128 + signal);
+    } else if (disposition !== Disposition.ignore && !harmlessSignals.includes(signal))
+      this.exit(128 + signal);
   }
 
   private deliverSignal(): void {
@@ -202,10 +214,14 @@ export class GoProcess implements Process, Kernel {
           this.signalReceiver = finish;
           if (this.pendingSignals.length > 0) host.post(() => this.deliverSignal());
         }),
-      kill: (pid: number, signal: number) =>
-        { if (pid !== 0 && pid !== host.pid) return Errno.ESRCH; this.raise(signal); return 0; },
+      kill: (pid: number, signal: number) => {
+        if (pid !== 0 && pid !== host.pid) return Errno.ESRCH;
+        this.raise(signal);
+        return 0;
+      },
       unsupported: (at: number, length: number) => this.unsupported(memory.text(at, length)),
-      raw_syscall: (number: number) => (number === sysMadvise ? 0 : this.unsupported(`system call ${number}`)),
+      raw_syscall: (number: number) =>
+        number === sysMadvise ? 0 : this.unsupported(`system call ${number}`),
     };
   }
 

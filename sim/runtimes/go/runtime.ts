@@ -1,7 +1,13 @@
 /** The `go` runtime: starts the processes of one build, and reports their panics. */
 import { basename } from 'node:path';
 import { msg, verbatim } from '../../base/message.ts';
-import { fullySimulated, noFailure, type Process, type ProcessHost, type Runtime } from '../../run/process.ts';
+import {
+  fullySimulated,
+  noFailure,
+  type Process,
+  type ProcessHost,
+  type Runtime,
+} from '../../run/process.ts';
 import type { ConnectionAttempt } from '../../run/supervision.ts';
 import type { World } from '../../run/world.ts';
 import type { GoBuild } from './build.ts';
@@ -46,7 +52,12 @@ export class GoRuntime implements Runtime {
     return new GoProcess(host, {
       build,
       argv: [name, ...(typeof args === 'function' ? args(host) : args)],
-      env: { HOSTNAME: host.name, HOME: '/home', PWD: '/app', ...(typeof env === 'function' ? env(host) : env) },
+      env: {
+        HOSTNAME: host.name,
+        HOME: '/home',
+        PWD: '/app',
+        ...(typeof env === 'function' ? env(host) : env),
+      },
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       onExit(code, crash) {
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.

@@ -163,7 +163,10 @@ export class GoScheduler {
     // Without `lines` there can be thousands.
     if (preemption.settings.lines !== undefined && world.recorder !== null) {
       const time = formatShortDuration(stallNs);
-      world.recorder.addServiceEvent(machine, msg('go/stall', 'a goroutine stalls for {time} at {line}', { time, line }));
+      world.recorder.addServiceEvent(
+        machine,
+        msg('go/stall', 'a goroutine stalls for {time} at {line}', { time, line }),
+      );
     }
     return stallNs;
   }
@@ -176,7 +179,11 @@ export class GoScheduler {
     const site = this.symbols.siteOnStack(sp);
     if (ns === sliceNsMax && this.slice.ns < ns && site !== null)
       world.warn(
-        msg('go/spinning', '{machine} computes without ever blocking. If that is a busy loop, it slows the run down.', { machine }),
+        msg(
+          'go/spinning',
+          '{machine} computes without ever blocking. If that is a busy loop, it slows the run down.',
+          { machine },
+        ),
         { location: { file: site.file, line: site.line } },
       );
     this.points = 0;

@@ -43,7 +43,9 @@ export class Mapping {
     const [start, end] = [Math.max(0, at), Math.min(this.length, at + bytes.length)];
     if (start >= end) return;
     if (end > this.window.bytes) return this.overflow();
-    this.kernel.memory.bytes(this.window.address + start, end - start).set(bytes.subarray(start - at, end - at));
+    this.kernel.memory
+      .bytes(this.window.address + start, end - start)
+      .set(bytes.subarray(start - at, end - at));
     this.usedBytes = Math.max(this.usedBytes, end);
   }
 

@@ -46,7 +46,6 @@ class Socket implements Descriptor {
     connection.watch(() => this.kernel.notify(this.number));
   }
 
-
   setOption(name: string, value: number): void {
     const { options } = this;
     options.set(name, value);
@@ -84,7 +83,10 @@ class Socket implements Descriptor {
 /** Parses `ip:port`, `[ip]:port` or `:port`. */
 function parseAddress(text: string): { readonly ip: string; readonly port: number } {
   const colon = text.lastIndexOf(':');
-  return { ip: text.slice(0, Math.max(0, colon)).replace(/^\[|\]$/g, ''), port: Number(text.slice(colon + 1)) };
+  return {
+    ip: text.slice(0, Math.max(0, colon)).replace(/^\[|\]$/g, ''),
+    port: Number(text.slice(colon + 1)),
+  };
 }
 
 function formatAddress(address: SocketAddress): string {
@@ -181,7 +183,10 @@ export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttem
       const respond = (addresses: readonly string[]): void =>
         void memory.setText(into, room, addresses.map((each) => `${each} `).join(''));
       // It is in /etc/hosts, so no fault affects it.
-      if (/^localhost\.?$/i.test(name)) { respond(['127.0.0.1']); return 0; }
+      if (/^localhost\.?$/i.test(name)) {
+        respond(['127.0.0.1']);
+        return 0;
+      }
       const { result, delayNs } = world.resolver.lookUp(machine, name);
       if (result === 'EAI_NONAME') onAttempt({ caller: machine, name, port: null, machines: [] });
       // Now, because the goroutine's stack may move while it waits.

@@ -105,7 +105,8 @@ export class Symbols {
       return { file, line, name: `${file}:${line}` };
     }
     const tableCount = memory.uint32(func + Func.tableCount);
-    const call = tableCount > inlineIndexTable ? this.valueAt(func + Func.tables + 4 * inlineIndexTable, block) : -1;
+    const call =
+      tableCount > inlineIndexTable ? this.valueAt(func + Func.tables + 4 * inlineIndexTable, block) : -1;
     if (call < 0) return null;
     const tree = this.data + memory.uint32(func + Func.tables + 4 * (tableCount + inlineTreeData));
     return this.siteIn(func, memory.uint32(tree + call * InlinedCall.bytes + InlinedCall.parent));
@@ -119,7 +120,7 @@ export class Symbols {
   private findFunction(number: number): number | null {
     const { memory } = this;
     const table = this.table(Header.functions);
-    for (let low = 0, high = memory.uint32(this.header + Header.count); low < high; ) {
+    for (let low = 0, high = memory.uint32(this.header + Header.count); low < high;) {
       const middle = (low + high) >> 1;
       const found = memory.uint32(table + 8 * middle);
       if (found === number) return table + memory.uint32(table + 8 * middle + 4);

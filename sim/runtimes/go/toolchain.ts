@@ -38,7 +38,9 @@ export function runGo(args: readonly string[], directory: string, env: NodeJS.Pr
     maxBuffer: Infinity,
   });
   if (error !== undefined)
-    throw new UsageError(`Go programs need the \`go\` command, which cannot be run (${error.message}). ${installHint}`);
+    throw new UsageError(
+      `Go programs need the \`go\` command, which cannot be run (${error.message}). ${installHint}`,
+    );
   if (status !== 0) throw new GoCommandError(stderr.trim() || `go ${args[0]} ended with ${signal ?? status}`);
   return stdout;
 }

@@ -16,7 +16,9 @@ interface WasmApi {
   readonly Instance: new (
     module: WasmModule,
     imports: Record<string, Imports>,
-  ) => { readonly exports: { readonly memory: { readonly buffer: ArrayBuffer }; readonly _start: () => void } };
+  ) => {
+    readonly exports: { readonly memory: { readonly buffer: ArrayBuffer }; readonly _start: () => void };
+  };
   readonly RuntimeError: ErrorConstructor;
 }
 

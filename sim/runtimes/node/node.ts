@@ -113,7 +113,10 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       const runtime = new NodeRuntime(context, { program: file, args, env, replace }, mayFail);
       for (const { machine } of context.spawn(runtime, { restart, graceMs }))
         writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
-      return { finalReads: () => runtime.supervision.reportUnreachable(absent), dispose: () => session.close() };
+      return {
+        finalReads: () => runtime.supervision.reportUnreachable(absent),
+        dispose: () => session.close(),
+      };
     },
   };
 }
@@ -136,7 +139,11 @@ export function findProgram(api: string, program: string, stack: string | undefi
 }
 
 /** Puts the `files` option of `api` on a machine's disk. Throws UsageError if two of them conflict. */
-export function writeFiles(api: string, { files }: ProcessHost, contents: Readonly<Record<string, string>>): void {
+export function writeFiles(
+  api: string,
+  { files }: ProcessHost,
+  contents: Readonly<Record<string, string>>,
+): void {
   for (const [name, text] of Object.entries(contents)) {
     try {
       files.install(posix.resolve('/app', name), new TextEncoder().encode(text));

@@ -16,5 +16,8 @@ export function probe(command: string, options: GoOptions = {}): GoService {
 /** Returns the line of the probe's main.go that ends with this comment. */
 export function lineOf(comment: string): { file: string; line: number } {
   const lines = readFileSync(`${probeFolder}/main.go`, 'utf8').split('\n');
-  return { file: 'example.com/probe/main.go', line: lines.findIndex((each) => each.endsWith(`// ${comment}`)) + 1 };
+  return {
+    file: 'example.com/probe/main.go',
+    line: lines.findIndex((each) => each.endsWith(`// ${comment}`)) + 1,
+  };
 }
