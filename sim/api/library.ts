@@ -38,6 +38,7 @@ import { formatExplanation, formatMarkdown } from './explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 
 export { go, type GoMachine, type GoOptions, type GoService, type PerMachine } from '../runtimes/go/go.ts';
+export { hasGo } from '../runtimes/go/toolchain.ts';
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';

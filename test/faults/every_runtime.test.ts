@@ -267,6 +267,11 @@ const rows: Readonly<Record<Kind, Row>> = {
     nemesis.diskFaults(name, { syncError: true });
     expect(probe.advance().count('syncDone', { error: diskErrorNames.indexOf('EIO') })).toBeGreaterThan(0);
   },
+  // These systems have no goroutines. test/runtimes/go/scheduling.test.ts covers its effect.
+  preempt(probe, nemesis, name) {
+    nemesis.preempt(name, { oneIn: 1, stallMs: 1000 });
+    expect(probe.advance().ticks).toBeGreaterThan(0);
+  },
   diskStall(probe, nemesis, name) {
     nemesis.stallDisk(name);
     expect(probe.advance().count('syncDone')).toBe(0);

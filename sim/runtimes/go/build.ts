@@ -114,7 +114,12 @@ function findOrCompile(program: string, toolchain: Toolchain, scratch: string): 
     const startNs = process.hrtime.bigint();
     const overlayFile = writeOverlay(target, all, overlay, toolchain, scratch);
     const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', `${file}.part`, target.package];
-    runGo(args, target.directory, target.env);
+    try {
+      runGo(args, target.directory, target.env);
+    } catch (error) {
+      if (error instanceof GoCommandError) blameCgo(program, all, error.message);
+      throw error;
+    }
     renameSync(`${file}.part`, file);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
   });
@@ -139,24 +144,25 @@ function listPackages(program: string, target: Target): GoPackage[] {
     target.env,
   );
   const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
-  const needingC = packages.find(needsCgo);
-  if (needingC !== undefined)
-    throw new UsageError(
-      `${program} cannot be simulated: the package ${needingC.ImportPath} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`,
-    );
   const name = packages.at(-1)?.Name;
   if (name !== undefined && name !== 'main')
     throw new UsageError(`${program} is the library \`${name}\`: name the directory of a \`main\` package.`);
   return packages;
 }
 
-/** Whether nothing is left of a package without its files that import C. */
-function needsCgo(each: GoPackage): boolean {
-  return each.GoFiles === undefined && importsC(each);
-}
-
-function importsC({ Dir = '', IgnoredGoFiles = [] }: GoPackage): boolean {
-  return IgnoredGoFiles.some((name) => /^import "C"/m.test(readFileSync(join(Dir, name), 'utf8')));
+/** Throws UsageError if the build failed in a package that lacks its files that import C. */
+function blameCgo(program: string, packages: readonly GoPackage[], output: string): void {
+  const culprit = packages.find(
+    ({ ImportPath, Dir = '', Standard, GoFiles, IgnoredGoFiles = [] }) =>
+      Standard !== true &&
+      !(ImportPath in dependencyFiles()) &&
+      (GoFiles === undefined || output.includes(`# ${ImportPath}\n`)) &&
+      IgnoredGoFiles.some((name) => /^import "C"/m.test(readFileSync(join(Dir, name), 'utf8'))),
+  );
+  if (culprit !== undefined)
+    throw new UsageError(
+      `${program} cannot be simulated: the package ${culprit.ImportPath} uses cgo, and only pure Go compiles to WebAssembly. Replace it with a package in pure Go.`,
+    );
 }
 
 const isInside = (folder: string, path = ''): boolean => path.startsWith(folder + sep);

@@ -57,7 +57,7 @@ export function findToolchain(): Toolchain {
   return { version, root, moduleCache };
 }
 
-/** Whether a supported Go is installed. */
+/** Whether a Go that `go()` supports is on PATH. A test can use it to skip itself. */
 export function hasGo(): boolean {
   try {
     findToolchain();
