@@ -4,6 +4,7 @@
  *
  *     ts, js    A file, named by its first line. TypeScript must compile under `strict` and `nodenext`.
  *               A file that the document mentions only once is also run.
+ *     sql       A file, named by its first line.
  *     sh        Commands. They must exit with 0, or with 1 after `# fails` and 3 after `# inconclusive`.
  *     console   Commands after `$ `, with expected output lines. Numbers and `...` match anything.
  *     text      Not executed.
@@ -188,8 +189,8 @@ async function runDocument(path: string): Promise<void> {
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
     for (const { language, text } of blocksOf(path)) {
-      if (language === 'ts' || language === 'js') {
-        files.push(/^\/\/ (\S+)/.exec(text)?.[1] as string);
+      if (language === 'ts' || language === 'js' || language === 'sql') {
+        files.push(/^(?:\/\/|--) (\S+)/.exec(text)?.[1] as string);
         write(folder, { [files.at(-1) as string]: text });
       } else if (language !== 'text')
         for (const command of commandsOf(language, text)) await runCommand(command, folder, jobs);
@@ -214,7 +215,7 @@ async function runDocument(path: string): Promise<void> {
 it('every block has a known language, and no command is outside a block', () => {
   for (const path of documents) {
     for (const { language, text } of blocksOf(path)) {
-      expect(['ts', 'js', 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
+      expect(['ts', 'js', 'sql', 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
       if (language === 'ts' || language === 'js') expect(text, path).toMatch(/^\/\/ \S+\.\w+\n/);
       if (language === 'text') expect(text, path).not.toMatch(/^(?:\$|np[mx]) /m);
     }

@@ -261,7 +261,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         yield* nemesis.sleep(1500);
         nemesis.diskFaults('db', {});
         yield* nemesis.sleep(2000);
-        nemesis.diskFaults('db', { syncErrorPer10k: 10_000 });
+        nemesis.diskFaults('db', { syncError: true });
       },
       check: ({ logs }) => void lines.push(...logs('postgres').map(({ text }) => text)),
     });
