@@ -1,0 +1,115 @@
+/**
+ * The constants that the kernel shares with programs. They are those of Emscripten's headers: Linux's values,
+ * except for errors, which have WASI's numbers. A system call returns an error as a negative number.
+ */
+
+/** The errors that the kernel returns. */
+export const Errno = {
+  EACCES: 2,
+  EADDRINUSE: 3,
+  EADDRNOTAVAIL: 4,
+  EAFNOSUPPORT: 5,
+  EAGAIN: 6,
+  EALREADY: 7,
+  EBADF: 8,
+  EBUSY: 10,
+  ECHILD: 12,
+  ECONNREFUSED: 14,
+  ECONNRESET: 15,
+  EEXIST: 20,
+  EFBIG: 22,
+  EHOSTUNREACH: 23,
+  EINPROGRESS: 26,
+  EINTR: 27,
+  EINVAL: 28,
+  EIO: 29,
+  EISCONN: 30,
+  EISDIR: 31,
+  ELOOP: 32,
+  EMFILE: 33,
+  ENAMETOOLONG: 37,
+  ENODEV: 43,
+  ENOENT: 44,
+  ENOEXEC: 45,
+  ENOMEM: 48,
+  ENOPROTOOPT: 50,
+  ENOSPC: 51,
+  ENOTCONN: 53,
+  ENOTDIR: 54,
+  ENOTEMPTY: 55,
+  ENOTSOCK: 57,
+  ENOTTY: 59,
+  EPERM: 63,
+  EPIPE: 64,
+  ERANGE: 68,
+  ESPIPE: 70,
+  ESRCH: 71,
+  ETIMEDOUT: 73,
+  EOPNOTSUPP: 138,
+  /** A signal interrupted the call. The program sees EINTR, unless the handler has SA_RESTART (signal(7)). */
+  ERESTARTSYS: 512,
+} as const;
+
+/** Makes the current system call fail. Frequent errors, such as EAGAIN, are returned instead. */
+export class SystemError extends Error {
+  override readonly name = 'SystemError';
+  readonly code: keyof typeof Errno;
+
+  constructor(code: keyof typeof Errno) {
+    super(code);
+    this.code = code;
+  }
+}
+
+/** The flags of open(2). */
+export const OpenFlag = {
+  readOnly: 0,
+  writeOnly: 1,
+  readWrite: 2,
+  accessMode: 3,
+  create: 0o100,
+  exclusive: 0o200,
+  truncate: 0o1000,
+  append: 0o2000,
+  nonBlocking: 0o4000,
+  /** O_DSYNC, which O_SYNC includes. */
+  sync: 0o10000,
+  directory: 0o200000,
+  noFollow: 0o400000,
+  closeOnExec: 0o2000000,
+} as const;
+
+/** The events of poll(2). */
+export const Poll = { in: 1, out: 4, error: 8, hangUp: 0x10, invalid: 0x20, peerEnded: 0x2000 } as const;
+
+/** The signals that services and the kernel refer to by name. */
+export const Signal = {
+  SIGHUP: 1,
+  SIGINT: 2,
+  SIGQUIT: 3,
+  SIGILL: 4,
+  SIGABRT: 6,
+  SIGFPE: 8,
+  SIGKILL: 9,
+  SIGUSR1: 10,
+  SIGSEGV: 11,
+  SIGUSR2: 12,
+  SIGPIPE: 13,
+  SIGALRM: 14,
+  SIGTERM: 15,
+  SIGCHLD: 17,
+  SIGCONT: 18,
+  SIGSTOP: 19,
+  SIGURG: 23,
+  SIGWINCH: 28,
+  SIGSYS: 31,
+} as const;
+
+/** The name of a signal, such as `SIGTERM`. */
+export type SignalName = keyof typeof Signal;
+
+/** The user and the group of every process and file. It is not root, as which Postgres refuses to run. */
+export const userId = 1000;
+
+/** Whether `flags` has a bit of `flag`. */
+export const hasFlag = (flags: number, flag: number): boolean => (flags & flag) !== 0;

@@ -1,0 +1,245 @@
+/** The system calls on sockets, and name lookups. */
+import { posix } from 'node:path';
+import { nsPerSecond } from '../../../../core/limits.ts';
+import { tcpOf } from '../../../run/tcp_bridge.ts';
+import { addressOf } from '../../../world/dns.ts';
+import { ipOf, isLoopback, type SocketAddress } from '../../../world/ports.ts';
+import { Errno, hasFlag, OpenFlag, SystemError } from '../abi.ts';
+import { type OpenFile, PipeBuffer, PipeEnd } from '../descriptors.ts';
+import { failUnsupported, type SystemCalls } from '../executor.ts';
+import type { Kernel } from '../kernel.ts';
+import type { Blocking } from '../process.ts';
+import { Family, optionKey, Socket, SocketOption, streamType } from '../sockets.ts';
+import { absolutePath, openFile } from './files.ts';
+import { addPair, awaitEvent, buffersAt, receive, send } from './io.ts';
+
+const anyAddress = '0.0.0.0';
+const loopback = '127.0.0.1';
+const typeMask = 0xf;
+const Shutdown = { read: 0, write: 1 } as const;
+const keepAliveOptions: readonly number[] = [
+  SocketOption.keepAlive,
+  SocketOption.keepIdle,
+  SocketOption.keepInterval,
+  SocketOption.keepCount,
+];
+
+const bytesOfIp = (ip: string): number[] => ip.split('.').map(Number);
+const isPair = (file: OpenFile): file is PipeEnd =>
+  file instanceof PipeEnd && file.input !== null && file.output !== null;
+
+/** Returns a socket or one end of a socket pair. */
+function streamOf({ process }: Kernel, fd: number): Socket | PipeEnd {
+  const file = process.descriptors.get(fd);
+  if (file instanceof Socket || isPair(file)) return file;
+  throw new SystemError('ENOTSOCK');
+}
+
+function socketOf(kernel: Kernel, fd: number): Socket {
+  const file = streamOf(kernel, fd);
+  return file instanceof Socket ? file : failUnsupported(kernel, 'addresses or options of a socket pair');
+}
+
+// --- Addresses
+
+/** Reads a `struct sockaddr`. The machine is 0 if none has the IP address. */
+function addressAt(kernel: Kernel, { family }: Socket, at: number): SocketAddress {
+  const { memory, host } = kernel;
+  const { number } = host.machine;
+  if (memory.view.getUint16(at, true) !== family) throw new SystemError('EAFNOSUPPORT');
+  if (family === Family.unix)
+    return { machine: number, port: posix.normalize(absolutePath(kernel, memory.text(at + 2))) };
+  const port = memory.view.getUint16(at + 2);
+  const ip = memory.range(at + 4, 4).join('.');
+  if (ip === anyAddress || isLoopback(ip)) return { machine: number, port, ip };
+  const [machine] = host.world.dns.resolve(ip);
+  return machine === undefined ? { machine: 0, port, ip } : { machine, port };
+}
+
+/** Stores a `struct sockaddr` and its size, if `at` is not null. A Unix socket without a path has only a family. */
+function storeAddress({ memory }: Kernel, { family }: Socket, address: SocketAddress, at: number, size: number) {
+  if (at === 0) return 0;
+  const { port } = address;
+  const rest =
+    family === Family.unix
+      ? Buffer.from(typeof port === 'string' ? `${port}\0` : '')
+      : [Number(port) >> 8, Number(port) & 0xff, ...bytesOfIp(ipOf(address)), ...new Uint8Array(8)];
+  const bytes = Uint8Array.of(family, 0, ...rest);
+  memory.bytes.set(bytes.subarray(0, memory.int(size)), at);
+  memory.setInts(size, bytes.length);
+  return 0;
+}
+
+function* resolve(kernel: Kernel, nameAt: number, at: number, countMax: number): Blocking {
+  const { host, memory } = kernel;
+  const name = memory.text(nameAt);
+  const { delayNs, result } =
+    name === 'localhost' ? { delayNs: 0, result: [loopback] } : host.world.resolver.lookUp(host.machine.number, name);
+  if (delayNs > 0) yield { delayNs };
+  if (typeof result === 'string') return result === 'EAI_AGAIN' ? -Errno.EAGAIN : -Errno.ENOENT;
+  const addresses = result.slice(0, countMax);
+  memory.bytes.set(addresses.flatMap(bytesOfIp), at);
+  return addresses.length;
+}
+
+// --- Connections
+
+function bind(kernel: Kernel, fd: number, at: number): number {
+  const { host } = kernel;
+  const socket = socketOf(kernel, fd);
+  const address = addressAt(kernel, socket, at);
+  const { machine, port } = address;
+  if (socket.bound !== null) return -Errno.EINVAL;
+  if (machine !== host.machine.number) return -Errno.EADDRNOTAVAIL;
+  if (typeof port === 'string') {
+    // The world's filesystem has no socket type, so an empty file takes the name.
+    if (host.files.peek(port) !== null) return -Errno.EADDRINUSE;
+    openFile(kernel, port, OpenFlag.create | OpenFlag.writeOnly, 0o777).close();
+  }
+  const { ports } = tcpOf(host.world);
+  const isTaken = address.ip === anyAddress ? host.tcp.isListening(port) : ports.find(address).length > 0;
+  if (isTaken) return -Errno.EADDRINUSE;
+  socket.bound = port === 0 ? { ...address, port: ports.allocate(machine) } : address;
+  return 0;
+}
+
+/** The backlog has no limit. */
+function listen(kernel: Kernel, fd: number): number {
+  const { host, scheduler } = kernel;
+  const socket = socketOf(kernel, fd);
+  if (socket.connection !== null) return -Errno.EINVAL;
+  if (socket.listener !== null) return 0;
+  const bound = socket.bound ?? { machine: host.machine.number, port: 0, ip: anyAddress };
+  socket.listener = host.tcp.listen(
+    bound.port,
+    (connection) => {
+      socket.backlog.push(connection);
+      scheduler.wakeUp();
+    },
+    { ip: bound.ip ?? addressOf(bound.machine) },
+  );
+  if (socket.listener === null) return -Errno.EADDRINUSE;
+  socket.bound = { ...bound, port: socket.listener.port };
+  return 0;
+}
+
+function* accept4(kernel: Kernel, fd: number, at: number, size: number, flags: number): Blocking {
+  const listener = socketOf(kernel, fd);
+  if (listener.listener === null) return -Errno.EINVAL;
+  let connection;
+  while ((connection = listener.backlog[0]) === undefined) {
+    const error = yield* awaitEvent(kernel, listener, 'read');
+    if (error < 0) return error;
+  }
+  const socket = new Socket(kernel, listener.family, flags);
+  const accepted = kernel.addDescriptor(() => socket, flags);
+  listener.backlog.shift();
+  socket.options = new Map(listener.options);
+  socket.attach(connection);
+  storeAddress(kernel, socket, connection.remote, at, size);
+  return accepted;
+}
+
+function* connect(kernel: Kernel, fd: number, at: number): Blocking {
+  const { host } = kernel;
+  const socket = socketOf(kernel, fd);
+  if (socket.connection?.isConnecting === true) return -Errno.EALREADY;
+  if (socket.connection !== null || socket.listener !== null) return -(socket.takeErrno() || Errno.EISCONN);
+  const remote = addressAt(kernel, socket, at);
+  if (typeof remote.port === 'string') host.files.access(remote.port);
+  const from = socket.bound === null ? {} : { port: socket.bound.port };
+  const connection = host.tcp.connect(remote.ip === anyAddress ? { ...remote, ip: loopback } : remote, from);
+  socket.attach(connection);
+  if (socket.family === Family.ipv4 && hasFlag(socket.flags, OpenFlag.nonBlocking)) return -Errno.EINPROGRESS;
+  const deadlineNs = kernel.scheduler.deadlineAfter(socket.timeoutsNs.write);
+  const outcome = yield* kernel.wait({ until: () => !connection.isConnecting, deadlineNs });
+  if (outcome !== 'ready') return outcome === 'signal' ? -Errno.EINTR : -Errno.EINPROGRESS;
+  return -socket.takeErrno();
+}
+
+function shutdown(kernel: Kernel, fd: number, how: number): number {
+  const socket = streamOf(kernel, fd);
+  const [reads, writes] = [how !== Shutdown.write, how !== Shutdown.read];
+  if (socket instanceof PipeEnd) {
+    if (reads && socket.input !== null) socket.input.hasReader = socket.input.hasWriter = false;
+    if (writes && socket.output !== null) socket.output.hasReader = socket.output.hasWriter = false;
+    return 0;
+  }
+  if (socket.connection?.isEstablished !== true) return -Errno.ENOTCONN;
+  socket.isShutDown.read ||= reads;
+  socket.isShutDown.write ||= writes;
+  if (writes) socket.connection.shutDown();
+  return 0;
+}
+
+// --- Options. Those that are not named here are only stored. TCP_NODELAY is one: segments never wait.
+
+function setsockopt(kernel: Kernel, fd: number, level: number, name: number, at: number): number {
+  const { memory } = kernel;
+  const socket = socketOf(kernel, fd);
+  const key = optionKey(level, name);
+  if (key === SocketOption.receiveTimeout || key === SocketOption.sendTimeout) {
+    const timeoutNs = memory.long(at) * nsPerSecond + memory.int(at + 8) * 1000;
+    socket.timeoutsNs[key === SocketOption.sendTimeout ? 'write' : 'read'] = timeoutNs || Infinity;
+    return 0;
+  }
+  const value = memory.int(at);
+  const isKeepAlive = keepAliveOptions.includes(key);
+  if (isKeepAlive && key !== SocketOption.keepAlive && value < 1) return -Errno.EINVAL;
+  socket.options.set(key, value);
+  if (key === SocketOption.linger) socket.resetsOnClose = value !== 0 && memory.int(at + 4) === 0;
+  if (isKeepAlive) socket.applyKeepAlive();
+  return 0;
+}
+
+function getsockopt(kernel: Kernel, fd: number, level: number, name: number, at: number, size: number): number {
+  const socket = socketOf(kernel, fd);
+  const key = optionKey(level, name);
+  kernel.memory.setInts(at, key === SocketOption.error ? socket.takeErrno() : (socket.options.get(key) ?? 0));
+  kernel.memory.setInts(size, 4);
+  return 0;
+}
+
+/** Reads the buffers of a `struct msghdr`. */
+const buffersOfMessage = ({ memory }: Kernel, at: number) =>
+  buffersAt(memory, memory.int(at + 8), memory.int(at + 12));
+
+/** The system calls of this module. */
+export const networkCalls = {
+  socket(kernel: Kernel, family: number, type: number) {
+    if (family !== Family.ipv4 && family !== Family.unix) return -Errno.EAFNOSUPPORT;
+    if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');
+    return kernel.addDescriptor(() => new Socket(kernel, family, type), type);
+  },
+  socketpair(kernel: Kernel, _family: number, type: number, _protocol: number, result: number) {
+    if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');
+    const [one, other, flags] = [new PipeBuffer(), new PipeBuffer(), type & OpenFlag.nonBlocking];
+    return addPair(kernel, result, [new PipeEnd(one, other, flags), new PipeEnd(other, one, flags)], type);
+  },
+  bind,
+  listen,
+  accept4,
+  connect,
+  shutdown,
+  setsockopt,
+  getsockopt,
+  getsockname(kernel: Kernel, fd: number, at: number, size: number) {
+    const socket = socketOf(kernel, fd);
+    const address = socket.connection?.local ?? socket.bound ?? { machine: 0, port: 0, ip: anyAddress };
+    return storeAddress(kernel, socket, address, at, size);
+  },
+  getpeername(kernel: Kernel, fd: number, at: number, size: number) {
+    const socket = socketOf(kernel, fd);
+    if (socket.connection?.isEstablished !== true) return -Errno.ENOTCONN;
+    return storeAddress(kernel, socket, socket.connection.remote, at, size);
+  },
+  sendto: (kernel: Kernel, fd: number, at: number, size: number, flags: number) =>
+    send(kernel, streamOf(kernel, fd), [{ at, size }], flags),
+  recvfrom: (kernel: Kernel, fd: number, at: number, size: number, flags: number) =>
+    receive(kernel, streamOf(kernel, fd), [{ at, size }], flags),
+  sendmsg: (kernel: Kernel, fd: number, message: number, flags: number) =>
+    send(kernel, streamOf(kernel, fd), buffersOfMessage(kernel, message), flags),
+  recvmsg: (kernel: Kernel, fd: number, message: number, flags: number) =>
+    receive(kernel, streamOf(kernel, fd), buffersOfMessage(kernel, message), flags),
+  resolve,
+} satisfies SystemCalls;

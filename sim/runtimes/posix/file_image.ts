@@ -1,0 +1,152 @@
+/**
+ * File images: immutable trees of files that machines mount copy-on-write. An engine's own files are one, and a
+ * service's prepared state, such as a data directory after `initdb` and the user's schema, is another.
+ *
+ * Mounting copies nothing, so every seed starts from the same state at no cost. The world copies a file to
+ * the machine's disk when it is first written (see `LowerLayer`).
+ */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { deserialize, serialize } from 'node:v8';
+import { deflateSync, inflateSync } from 'node:zlib';
+import { version } from '../../../core/version.ts';
+import type { VirtualMachine } from '../../run/machine.ts';
+import { withoutWatchdog } from '../../run/process.ts';
+import { type FileEntry, inodeOf, lowerBytesOf, type LowerLayer, Tree } from '../../world/disk/inodes.ts';
+import type { Node } from '../../world/disk/names.ts';
+import { cachedOnDisk } from '../node/disk_cache.ts';
+
+/** A file, a directory or a symbolic link of an image. */
+export interface ImageEntry extends FileEntry {
+  /** A file's contents, or the path on the real disk from which they are read when they are first needed. */
+  contents?: Uint8Array | string;
+}
+
+const directoryEntry: ImageEntry = { isDirectory: true, size: 0 };
+/** The number of images that a thread keeps in memory. */
+const cachedImagesMax = 8;
+const cachedImages = new Map<string, FileImage>();
+/** What is mounted on each machine that has run a program. */
+const mounted = new WeakMap<VirtualMachine, FileImage>();
+
+/** An immutable tree of files. */
+export class FileImage implements LowerLayer {
+  /** By absolute path. The root's path is empty. */
+  readonly entries = new Map<string, ImageEntry>([['', directoryEntry]]);
+  private readonly names = new Map<string, string[]>();
+  private readonly overlays = new WeakMap<FileImage, FileImage>();
+
+  /** Directories above the entries are added. A later entry replaces an earlier one with the same path. */
+  constructor(entries: Iterable<readonly [string, ImageEntry]>) {
+    for (const [path, entry] of entries) this.add(path, entry);
+  }
+
+  private add(path: string, entry: ImageEntry): void {
+    if (!this.entries.has(path)) {
+      const parent = path.slice(0, path.lastIndexOf('/'));
+      if (!this.entries.has(parent)) this.add(parent, directoryEntry);
+      const names = this.names.get(parent) ?? [];
+      names.push(path.slice(parent.length + 1));
+      this.names.set(parent, names);
+    }
+    this.entries.set(path, entry);
+  }
+
+  find(path: string): ImageEntry | null {
+    return this.entries.get(path) ?? null;
+  }
+
+  list(path: string): readonly string[] {
+    return this.names.get(path) ?? [];
+  }
+
+  read(path: string): Uint8Array {
+    const entry = this.entries.get(path) as ImageEntry;
+    if (typeof entry.contents === 'string') entry.contents = readFileSync(entry.contents);
+    return entry.contents ?? new Uint8Array(0);
+  }
+
+  /** Returns an image with these files on top of those of `base`. */
+  over(base: FileImage): FileImage {
+    const image = this.overlays.get(base) ?? new FileImage([...base.entries, ...this.entries]);
+    this.overlays.set(base, image);
+    return image;
+  }
+}
+
+/**
+ * Returns the files of a real directory, as they appear at `mountPoint`. Their contents are read when needed.
+ * A file `NAME.wasm` appears as the executable `NAME`. `directoryMode` applies to every directory (default 0o755).
+ */
+export function imageOfDirectory(directory: string, mountPoint: string, directoryMode = 0o755): FileImage {
+  const entries: [string, ImageEntry][] = [];
+  const visit = (real: string, path: string): void => {
+    const status = statSync(real);
+    if (status.isDirectory()) {
+      entries.push([path, { ...directoryEntry, mode: directoryMode }]);
+      for (const name of readdirSync(real)) visit(join(real, name), `${path}/${name}`);
+    } else {
+      const mode = path.endsWith('.wasm') ? 0o755 : 0o644;
+      entries.push([path.replace(/\.wasm$/, ''), { isDirectory: false, size: status.size, mode, contents: real }]);
+    }
+  };
+  visit(directory, posix.normalize(mountPoint).replace(/\/$/, ''));
+  return new FileImage(entries);
+}
+
+/** Remembers the image of a machine, for `captureImage`. */
+export function recordMount(machine: VirtualMachine, image: FileImage): void {
+  mounted.set(machine, image);
+}
+
+/**
+ * Returns what a machine has below the directory `root`, including what is only in the page cache. That is what
+ * a process would find after SIGKILL. It does not change the run. Throws FileError if there is no such directory.
+ */
+export function captureImage(machine: VirtualMachine, root: string): FileImage {
+  const tree = new Tree(machine.disk);
+  tree.lower = mounted.get(machine) ?? null;
+  const entries: [string, ImageEntry][] = [];
+  const visit = (path: string, node: Node): void => {
+    const { type, mode, target } = inodeOf(node);
+    if (node.kind === 'directory') {
+      entries.push([path, { ...directoryEntry, mode }]);
+      for (const [name, child] of tree.entries(node)) visit(`${path}/${name}`, child);
+    } else if (type === 'symlink') entries.push([path, { isDirectory: false, size: 0, target }]);
+    else if (type === 'file') {
+      const contents = lowerBytesOf(node) ?? node.read(0, node.size);
+      entries.push([path, { isDirectory: false, size: contents.length, mode, contents }]);
+    }
+  };
+  visit(root.replace(/\/$/, ''), tree.existing(root, 'open'));
+  return new FileImage(entries);
+}
+
+/**
+ * Returns the image that `prepare` computes, which must depend only on the engine and on `inputs` (JSON). It is
+ * cached in this thread and on the real disk, so `prepare` runs once for all seeds. Errors are not cached.
+ */
+export function cachedImage(
+  engine: { readonly hash: string },
+  inputs: readonly unknown[],
+  prepare: () => FileImage,
+): FileImage {
+  const allInputs = ['posix image', version, engine.hash, ...inputs];
+  const key = JSON.stringify(allInputs);
+  const image =
+    cachedImages.get(key) ?? withoutWatchdog(() => decode(cachedOnDisk(allInputs, () => encode(prepare()))));
+  // The most recently used image is last.
+  cachedImages.delete(key);
+  cachedImages.set(key, image);
+  for (const old of [...cachedImages.keys()].slice(0, -cachedImagesMax)) cachedImages.delete(old);
+  return image;
+}
+
+function encode(image: FileImage): string {
+  const entries = [...image.entries].map(([path, entry]) => [path, { ...entry, contents: image.read(path) }]);
+  return deflateSync(serialize(entries), { level: 1 }).toString('base64');
+}
+
+function decode(text: string): FileImage {
+  return new FileImage(deserialize(inflateSync(Buffer.from(text, 'base64'))) as [string, ImageEntry][]);
+}

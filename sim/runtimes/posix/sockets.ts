@@ -1,0 +1,147 @@
+/**
+ * Stream sockets over the world's TCP, for IPv4 and for Unix paths. The world's sockets are already
+ * non-blocking sockets with Linux's results. This adds the states before a connection, options and peeking.
+ */
+import type { SocketAddress } from '../../world/ports.ts';
+import type { TcpListener } from '../../world/tcp.ts';
+import { defaultKeepAlive, type TcpErrorCode, tcpBufferBytes, type TcpSocket } from '../../world/tcp_socket.ts';
+import { Errno, hasFlag, OpenFlag, Poll } from './abi.ts';
+import { endOfFile, OpenFile } from './descriptors.ts';
+import type { Kernel } from './kernel.ts';
+
+/** The address families. IPv6 is absent, as in a kernel that was built without it. */
+export const Family = { unix: 1, ipv4: 2 } as const;
+
+/** Returns the key of a socket option in `Socket.options`. */
+export const optionKey = (level: number, name: number): number => level * 1000 + name;
+
+/** The options that have an effect or a default other than 0 (socket(7), tcp(7)). */
+export const SocketOption = {
+  type: optionKey(1, 3),
+  error: optionKey(1, 4),
+  sendBuffer: optionKey(1, 7),
+  receiveBuffer: optionKey(1, 8),
+  keepAlive: optionKey(1, 9),
+  linger: optionKey(1, 13),
+  receiveTimeout: optionKey(1, 66),
+  sendTimeout: optionKey(1, 67),
+  keepIdle: optionKey(6, 4),
+  keepInterval: optionKey(6, 5),
+  keepCount: optionKey(6, 6),
+} as const;
+
+/** SOCK_STREAM, the only type of socket. */
+export const streamType = 1;
+
+/** A socket: new, bound, listening or connected. */
+export class Socket extends OpenFile {
+  readonly family: number;
+  /** The address from bind(2), or null. */
+  bound: SocketAddress | null = null;
+  listener: TcpListener | null = null;
+  /** The connections that a listener has not accepted yet. */
+  readonly backlog: TcpSocket[] = [];
+  connection: TcpSocket | null = null;
+  options = new Map<number, number>([
+    [SocketOption.type, streamType],
+    [SocketOption.sendBuffer, tcpBufferBytes / 2],
+    [SocketOption.receiveBuffer, tcpBufferBytes / 2],
+    [SocketOption.keepIdle, defaultKeepAlive.idleSeconds],
+    [SocketOption.keepInterval, defaultKeepAlive.intervalSeconds],
+    [SocketOption.keepCount, defaultKeepAlive.probes],
+  ]);
+  /** Whether SO_LINGER is on with a time of zero. */
+  resetsOnClose = false;
+  readonly isShutDown = { read: false, write: false };
+  private readonly kernel: Kernel;
+  /** An error that poll(2) has seen, and that no call has reported yet. */
+  private error: TcpErrorCode | null = null;
+  /** Bytes that MSG_PEEK has taken from the connection. */
+  private peeked: Uint8Array = endOfFile;
+
+  constructor(kernel: Kernel, family: number, flags: number) {
+    super(OpenFlag.readWrite | (flags & OpenFlag.nonBlocking));
+    this.kernel = kernel;
+    this.family = family;
+  }
+
+  /** Makes it the local end of a connection. */
+  attach(connection: TcpSocket): void {
+    const { kernel } = this;
+    this.connection = connection;
+    connection.watch(kernel.scheduler.wakeUp);
+    this.applyKeepAlive();
+    kernel.observer.onOpen?.(connection, kernel.process.pid);
+  }
+
+  /** Passes the keep-alive options on to the connection. */
+  applyKeepAlive(): void {
+    const option = (key: number): number => this.options.get(key) ?? 0;
+    if (option(SocketOption.keepAlive) === 0) return this.connection?.setKeepAlive(null);
+    this.connection?.setKeepAlive({
+      idleSeconds: option(SocketOption.keepIdle),
+      intervalSeconds: option(SocketOption.keepInterval),
+      probes: option(SocketOption.keepCount),
+    });
+  }
+
+  /** Returns the pending errno or 0, and clears it. */
+  takeErrno(): number {
+    const error = this.error ?? this.connection?.takeError() ?? null;
+    this.error = null;
+    return error === null ? 0 : Errno[error];
+  }
+
+  /** Follows `tcp_poll` in Linux's net/ipv4/tcp.c. */
+  override events(wanted: number): number {
+    const { connection, isShutDown } = this;
+    if (this.listener !== null) return this.backlog.length > 0 ? Poll.in : 0;
+    if (connection === null) return Poll.out | Poll.hangUp;
+    if (connection.isConnecting) return 0;
+    if (!connection.isEstablished) {
+      this.error ??= connection.takeError();
+      return Poll.in | Poll.out | Poll.hangUp | Poll.peerEnded | (this.error === null ? 0 : Poll.error);
+    }
+    let events = connection.isReadable || this.peeked.length > 0 ? Poll.in : 0;
+    if (connection.hasPeerEnded || isShutDown.read)
+      events |= Poll.in | Poll.peerEnded | (isShutDown.write ? Poll.hangUp : 0);
+    if (hasFlag(wanted, Poll.out) && (isShutDown.write || connection.pollWritable())) events |= Poll.out;
+    return events;
+  }
+
+  override read(bytesMax: number, peeks = false): Uint8Array | number {
+    const { connection, kernel } = this;
+    if (connection === null) return -Errno.ENOTCONN;
+    if (this.peeked.length === 0) {
+      const result = connection.read(bytesMax);
+      if (result === 'EAGAIN' && this.isShutDown.read) return endOfFile;
+      if (typeof result === 'string') return -Errno[result];
+      if (result === null) return this.error === null || connection.hasPeerEnded ? endOfFile : -this.takeErrno();
+      kernel.observer.onRead?.(connection, result, kernel.process.pid);
+      this.peeked = result;
+    }
+    const bytes = this.peeked.subarray(0, bytesMax);
+    if (!peeks) this.peeked = bytes.length === this.peeked.length ? endOfFile : this.peeked.subarray(bytesMax);
+    return bytes;
+  }
+
+  override write(bytes: Uint8Array): number {
+    const { connection, kernel } = this;
+    if (connection === null) return -Errno.EPIPE;
+    if (this.error !== null) return -this.takeErrno();
+    if (connection.writableBytes > 0)
+      kernel.observer.onWrite?.(connection, bytes.subarray(0, connection.writableBytes), kernel.process.pid);
+    const result = connection.write(bytes);
+    if (typeof result === 'string') return -Errno[result];
+    return result === 0 ? -Errno.EAGAIN : result;
+  }
+
+  override close(): void {
+    const { connection } = this;
+    this.listener?.close();
+    for (const waiting of this.backlog.splice(0)) waiting.close('reset');
+    if (connection === null) return;
+    this.kernel.observer.onClose?.(connection);
+    connection.close(this.resetsOnClose || this.peeked.length > 0 ? 'reset' : 'close');
+  }
+}
