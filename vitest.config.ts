@@ -5,11 +5,12 @@ import './test/etcd_process.ts';
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
-    // These are separate suites: test:browser, test:long, test:oracle, test:package.
+    // These are separate suites: test:browser, test:engines, test:long, test:oracle, test:package.
     exclude: [
       'test/browser/**',
       'test/long/**',
       'test/package/**',
+      'test/**/*.engine.test.ts',
       'test/**/*.long.test.ts',
       'test/**/*.oracle.test.ts',
       'node_modules/**',

@@ -1,8 +1,8 @@
-// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with npm provenance. The repository and
-// the tag come from the release workflow's environment variables. The script adds the repository to
-// package.json, because the registry rejects a provenance statement otherwise.
+// `node tools/publish.mjs [--dry-run]`: publishes the tagged version of detcd and its engines with npm
+// provenance. The repository and the tag come from the release workflow's environment variables. The script adds
+// the repository to each package.json, because the registry rejects a provenance statement otherwise.
 import { execSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fail, root, run, shell } from './setup.mjs';
@@ -18,16 +18,22 @@ await import('./build.mjs');
 const folder = mkdtempSync(join(tmpdir(), 'detcd-publish-'));
 process.once('exit', () => rmSync(folder, { recursive: true }));
 run('npm', ['pack', '--loglevel=error', '--pack-destination', folder], { shell });
-run('tar', ['-xzf', `detcd-${version}.tgz`], { cwd: folder });
-const options = { cwd: join(folder, 'package'), shell };
+run(process.execPath, ['tools/engines/main.mjs', '--pack', folder]);
 const home = `${server}/${repository}`;
-run(
-  'npm',
-  ['pkg', 'set', 'repository.type=git', `repository.url=git+${home}.git`, `bugs=${home}/issues`],
-  options,
-);
 const registry = execSync('npm config get registry', { encoding: 'utf8' })
   .trim()
   .replace(/^https?:/, '');
-writeFileSync(join(options.cwd, '.npmrc'), `${registry.replace(/\/?$/, '/')}:_authToken=\${NPM_TOKEN}\n`);
-run('npm', ['publish', '--provenance', '--access', 'public', ...process.argv.slice(2)], options);
+// The engines go first, so that the command which detcd prints for a missing engine always works.
+const tarballs = readdirSync(folder).sort((a, b) => b.length - a.length);
+for (const tarball of tarballs) {
+  const options = { cwd: join(folder, tarball.replace('.tgz', '')), shell };
+  mkdirSync(options.cwd);
+  run('tar', ['-xzf', join(folder, tarball), '--strip-components=1'], options);
+  run(
+    'npm',
+    ['pkg', 'set', 'repository.type=git', `repository.url=git+${home}.git`, `bugs=${home}/issues`],
+    options,
+  );
+  writeFileSync(join(options.cwd, '.npmrc'), `${registry.replace(/\/?$/, '/')}:_authToken=\${NPM_TOKEN}\n`);
+  run('npm', ['publish', '--provenance', '--access', 'public', ...process.argv.slice(2)], options);
+}

@@ -15,6 +15,8 @@ const parts = {
   lint: 'npm run build && npm run lint',
   oracle: 'npm run test:oracle',
   browser: 'npm run test:browser',
+  // The examples and the compatibility table use the engines too.
+  engines: 'npm run engines && npm run test:engines',
   examples: 'npm run test:examples',
   // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
   compatibility: 'npx --yes -p node@24 npm run compatibility && npm run compatibility',

@@ -20,6 +20,7 @@ jobs:
             lint,
             oracle,
             browser,
+            engines,
             examples,
             compatibility,
             package,
@@ -42,8 +43,11 @@ jobs:
       - run: bash .ci/install-oracles
       - if: matrix.part == 'node_suite'
         run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"
+      - if: contains(fromJSON('["engines", "examples", "compatibility", "package", "long"]'), matrix.part)
+        uses: ./.github/actions/engines
       - run: npm run test:full ${{ matrix.part }}
         env:
+          DETCD_REQUIRE_ENGINES: ${{ matrix.part == 'engines' && '1' || '' }}
           DETCD_REQUIRE_ORACLES: 1
           DETCD_TEST_SEED: ${{ inputs.seed }}
       - if: failure()

@@ -15,6 +15,10 @@ jobs:
           node-version: 24
       - run: npm test
       - run: npm audit # of all packages: those that are bundled stand among the devDependencies
+      - uses: ./.github/actions/engines
+      - run: npm run test:engines
+        env:
+          DETCD_REQUIRE_ENGINES: 1
       - run: node tools/publish.mjs
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -18,9 +18,8 @@ useProjectPaths();
 const { installFs } = await import('../runtimes/node/fs/module.ts');
 installFs();
 const { serveTurns } = await import('../runtimes/node/worker/thread.ts');
-const { startRedis } = await import('../services/redis/server.ts');
 const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
 await serveTurns({
-  builtIn: { redis: startRedis, etcdGateway: startEtcdGateway },
+  builtIn: { etcdGateway: startEtcdGateway },
   describeGrpc: describeEtcdCall,
 });

@@ -4,13 +4,13 @@
  *
  *     HTTP/1     responses answer requests in order (RFC 9112, section 9.3.2)
  *     HTTP/2     by stream (RFC 9113). A gRPC stream has one message for each length-prefixed record
- *     RESP       Redis's protocol. Replies answer commands in order
+ *     RESP       Redis's protocol (resp.ts)
  *     other      each write is a message, and none is paired
  *
  * The input is whatever a program wrote, so every decoder stops at the first thing that it cannot parse.
  */
-import { type ByteString, toText } from '../../core/base/bytes.ts';
 import type { HeaderList } from '../run/recorder.ts';
+import { describeCommand, describeResp, readResp, type RespFrame, RespPairing } from './resp.ts';
 
 /** A message within one direction of a connection. */
 export interface WireMessage {
@@ -235,37 +235,11 @@ function decodeHttp2(client: string, server: string, isGrpc: (stream: number) =>
 
 // --- RESP
 
-const respDepthMax = 16;
-
-function readResp(bytes: string, at: number, depth: number): { text: string; end: number } | undefined {
-  const lineEnd = bytes.indexOf('\r\n', at);
-  if (lineEnd < 0 || depth > respDepthMax) return undefined;
-  const [type, line] = [bytes.charAt(at), bytes.slice(at + 1, lineEnd)];
-  let end = lineEnd + '\r\n'.length;
-  if (type === '_' || (line === '-1' && '$*'.includes(type))) return { text: '(nil)', end };
-  if ('$=!'.includes(type)) {
-    const next = end + Number(line) + '\r\n'.length;
-    return next > end && next <= bytes.length ? { text: bytes.slice(end, next - 2), end: next } : undefined;
-  }
-  if (!'*%~>'.includes(type)) return { text: line, end };
-  const items: string[] = [];
-  while (items.length < Number(line) * (type === '%' ? 2 : 1)) {
-    const item = readResp(bytes, end, depth + 1);
-    if (item === undefined) return undefined;
-    items.push(item.text);
-    end = item.end;
-  }
-  return { text: items.length === 0 ? '(empty)' : items.join(' '), end };
-}
-
-function respMessages(bytes: string): WireMessage[] {
-  const messages: WireMessage[] = [];
-  for (let start = startOf(bytes); ;) {
-    const value = readResp(bytes, start, 0);
-    if (value === undefined) return messages;
-    messages.push({ start, end: value.end, marks: [], title: toText(value.text as ByteString), body: '' });
-    start = value.end;
-  }
+function respFrames(bytes: string): (RespFrame & { readonly start: number })[] {
+  const frames = [];
+  for (let start = startOf(bytes), frame; (frame = readResp(bytes, start)) !== undefined; start = frame.end)
+    frames.push({ ...frame, start });
+  return frames;
 }
 
 const setupCommand = /^(?:hello|auth|client|select|info|ping|command|sentinel|readonly|quit)(?: |$)/i;
@@ -275,15 +249,21 @@ function isRespSetup({ request, response }: Exchange): boolean {
 }
 
 function decodeResp(client: string, server: string): Exchange[] {
-  const [commands, replies] = [respMessages(client), respMessages(server)];
-  // After a subscription, replies no longer correspond to commands one to one.
-  const subscription = commands.findIndex(({ title }) => /^[ps]?subscribe /i.test(title));
-  const paired = subscription < 0 ? commands.length : subscription;
-  return [
-    ...inPairs('resp', commands, replies.slice(0, paired)).map((each) => ({
-      ...each,
-      isSetup: isRespSetup(each),
-    })),
-    ...inPairs('resp', [], replies.slice(paired)),
-  ];
+  const messageOf = ({ start, end }: { start: number; end: number }, title: string): WireMessage => ({
+    start,
+    end,
+    marks: [],
+    title,
+    body: '',
+  });
+  const pairing = new RespPairing<number>();
+  const exchanges = respFrames(client).map((command, at): Exchange => {
+    pairing.add(command.value, at);
+    return { protocol: 'resp', request: messageOf(command, describeCommand(command.value)) };
+  });
+  for (const reply of respFrames(server)) {
+    const at = pairing.take(reply) ?? exchanges.length;
+    exchanges[at] = { ...exchanges[at], protocol: 'resp', response: messageOf(reply, describeResp(reply.value)) };
+  }
+  return exchanges.map((each) => ({ ...each, isSetup: isRespSetup(each) }));
 }

@@ -11,8 +11,8 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 /** The long tests, plus the property tests that take their case count from runs.ts, which is higher here. */
 const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path.replaceAll(sep, '/')}`)
-  // Oracle tests have their own suite, which runs one file at a time.
-  .filter((path) => path.endsWith('.test.ts') && !path.endsWith('.oracle.test.ts'))
+  // Oracle and engine tests have their own suites.
+  .filter((path) => path.endsWith('.test.ts') && !/\.(?:oracle|engine)\.test\.ts$/.test(path))
   .filter((path) => /^test\/long\/|\.long\./.test(path) || /from '(\.\.\/)+runs\.ts'/.test(read(path)));
 
 /** Starts the catalogue test first. It is by far the longest, and would otherwise finish alone. */

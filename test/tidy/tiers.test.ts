@@ -21,7 +21,7 @@ it('`npm test` has tests in every test directory that mirrors the product', () =
   const tests = sources(/\.test\.ts$/).map(({ path }) => path);
   const suites = /^test\/(?:browser|long|oracle|package)\//;
   const directories = (paths: string[]) => new Set(paths.filter((path) => !suites.test(path)).map(dirname));
-  const quick = directories(tests.filter((path) => !/\.(?:long|oracle)\./.test(path)));
+  const quick = directories(tests.filter((path) => !/\.(?:long|oracle|engine)\./.test(path)));
   expect([...directories(tests)].filter((directory) => !quick.has(directory))).toEqual([]);
 });
 

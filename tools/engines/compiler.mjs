@@ -9,6 +9,9 @@ import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
 import { BuildError, stage } from './stage.mjs';
 
 const emscriptenVersion = '4.0.9';
+const emscriptenHint = `To install it:
+  micromamba create -p ~/emscripten -c conda-forge emscripten=${emscriptenVersion}
+  export PATH="$PATH:$HOME/emscripten/bin"`;
 
 /** Warnings in third-party code are of no use here. */
 const flags = [...targetFlags, '-w'];
@@ -33,9 +36,8 @@ function isExecutable(path) {
 export function requireTools(names) {
   const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
   if (missing.length === 0) return;
-  throw new BuildError(
-    `The build needs these programs on the PATH: ${missing.join(', ')}. docs/how-to/engines.md explains how to install them.`,
-  );
+  const hint = missing.includes('em-config') ? `\nem-config and embuilder are part of Emscripten. ${emscriptenHint}` : '';
+  throw new BuildError(`The build needs these programs on the PATH: ${missing.join(', ')}.${hint}`);
 }
 
 /** Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once. */
@@ -45,7 +47,7 @@ export async function createCompiler(jobs) {
   const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8'));
   if (version !== emscriptenVersion)
     throw new BuildError(
-      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. docs/how-to/engines.md explains how to install it.`,
+      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. ${emscriptenHint}`,
     );
   const llvm = config('LLVM_ROOT');
   const sysroot = join(config('CACHE'), 'sysroot');

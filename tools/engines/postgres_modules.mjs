@@ -52,6 +52,7 @@ export function compileModules(compiler, root, libraries) {
   return stage({ name: 'postgres-modules', title: "Compiling PostgreSQL's modules", inputs }, async (step) => {
     const generated = ['pl_gram.c', 'plerrcodes.h', 'pl_reserved_kwlist_d.h', 'pl_unreserved_kwlist_d.h'];
     await compiler.make(step, ['-C', 'src/pl/plpgsql/src', ...generated], root);
+    await compiler.make(step, ['-C', 'contrib/fuzzystrmatch', 'daitch_mokotoff.h'], root);
     const table = {};
     const modules = Object.entries(listModules(root, libraries)).sort(([a], [b]) => (a < b ? -1 : 1));
     const groups = modules.map(([name, { files, flags }]) => ({
@@ -76,9 +77,9 @@ const linkName = (module, symbol) => `${module.replaceAll('-', '_')}_${symbol}`;
 /** The server looks up a module's entry points, and for each SQL function `f` both `f` and `pg_finfo_f`. */
 function exportsOf(module, symbols) {
   const present = entryPoints.filter((symbol) => symbols.includes(linkName(module, symbol)));
-  const functions = symbols.flatMap((symbol) =>
-    symbol.startsWith('pg_finfo_') ? [symbol, symbol.slice('pg_finfo_'.length)] : [],
-  );
+  const functions = symbols
+    .filter((symbol) => symbols.includes(`pg_finfo_${symbol}`))
+    .flatMap((symbol) => [symbol, `pg_finfo_${symbol}`]);
   return Object.fromEntries([
     ...present.map((symbol) => [symbol, linkName(module, symbol)]),
     ...functions.map((symbol) => [symbol, symbol]),

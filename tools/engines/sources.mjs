@@ -4,29 +4,33 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { dirname, join } from 'node:path';
 import { BuildError, sha256, stagesDirectory } from './stage.mjs';
 
-/** The releases that the engines are built from. */
+/** The releases that the engines are built from. `debian` is the source package with the same tarball. */
 export const sources = {
   postgres: {
     title: 'PostgreSQL',
     version: '18.6',
+    debian: 'postgresql-18',
     url: 'https://ftp.postgresql.org/pub/source/v18.6/postgresql-18.6.tar.bz2',
     sha256: '555610c24d53e4316da5b7d3fc25c279d96856d5e0e23ee308c328c5fa881d9f',
   },
   openssl: {
     title: 'OpenSSL',
     version: '3.5.7',
+    debian: 'openssl',
     url: 'https://github.com/openssl/openssl/releases/download/openssl-3.5.7/openssl-3.5.7.tar.gz',
     sha256: 'a8c0d28a529ca480f9f36cf5792e2cd21984552a3c8e4aa11a24aa31aeac98e8',
   },
   utilLinux: {
     title: 'util-linux',
     version: '2.41.5',
+    debian: 'util-linux',
     url: 'https://www.kernel.org/pub/linux/utils/util-linux/v2.41/util-linux-2.41.5.tar.xz',
     sha256: 'f586e35d320ff537aab3ffeca37e9ecd482ccbe013590db4429a414d8aa6a728',
   },
   valkey: {
     title: 'Valkey',
     version: '9.1.2',
+    debian: 'valkey',
     url: 'https://api.github.com/repos/valkey-io/valkey/tarball/refs/tags/9.1.2',
     sha256: '8e8557da7426a51b4e0fb514a65ef6241dc7c85cb408243af389070abf379cec',
   },
