@@ -23,7 +23,7 @@ const home = `${server}/${repository}`;
 const registry = execSync('npm config get registry', { encoding: 'utf8' })
   .trim()
   .replace(/^https?:/, '');
-// The engines go first, so that the command which detcd prints for a missing engine always works.
+// The engines go first, so that no version of detcd is published without them.
 const tarballs = readdirSync(folder).sort((a, b) => b.length - a.length);
 for (const tarball of tarballs) {
   const options = { cwd: join(folder, tarball.replace('.tgz', '')), shell };

@@ -2,7 +2,7 @@ import { node, redis, scenario } from 'detcd';
 import { simTest } from 'detcd/vitest';
 
 const shop = scenario({
-  machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') },
+  machines: { redis: redis({ replicas: 2, sentinels: 3 }), shop: node('./shop.ts') },
   check({ logs }) {
     const stale = logs('served').find(({ price, cached }) => cached !== price);
     return (

@@ -3,7 +3,7 @@ import { registerModel } from 'detcd/checkers';
 import { simTest } from 'detcd/vitest';
 
 const register = scenario({
-  machines: { redis: redis({ members: 3 }) },
+  machines: { redis: redis({ replicas: 2, sentinels: 3 }) },
   workload: nodeWorkload('./clients.ts'),
   clients: 2,
   model: registerModel(),

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { etcd, redis } from '../../sim/api/library.ts';
+import { etcd } from '../../sim/api/library.ts';
 import { none, unique } from '../../sim/run/findings.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
@@ -52,6 +52,11 @@ it("explains the tutorial's double charge", () => {
   expect(explanation.passing?.firstDifference?.label.fields['call']).toBe(put?.label.message);
 });
 
+/** Speaks enough of Redis's protocol for these tests, which therefore need no engine. */
+const respServer = String.raw`require('net').createServer((socket) => socket.on('data', (bytes) => {
+  for (const command of String(bytes).split('*').slice(1)) socket.write(command.includes('GET') ? '$-1\r\n' : '+OK\r\n');
+})).listen(6379);`;
+
 it("redacts etcd's and Redis's authentication", () => {
   const client = `const { Etcd3 } = require('etcd3');
     const cache = require('net').connect(6379, 'redis').resume();
@@ -63,10 +68,10 @@ it("redacts etcd's and Redis's authentication", () => {
       await new Etcd3({ hosts: 'etcd:2379', auth: { username: 'root', password: process.env.B } }).put('k').value('v');
       console.log('stored');
     })();`;
-  const scenario = scenarioOf({ 'client.cjs': client }, (program) => ({
+  const scenario = scenarioOf({ 'client.cjs': client, 'redis.cjs': respServer }, (program) => ({
     machines: {
       etcd: etcd({ members: 1 }),
-      redis: redis(),
+      redis: program('redis.cjs'),
       client: program('client.cjs', { env: { A: 'SECRET-1', B: 'SECRET-2' } }),
     },
     durationMs: 3000,
@@ -92,8 +97,8 @@ it("leaves out a Redis client's handshake", () => {
     const send = (words) => cache.write('*' + words.length + '\\r\\n' + words.map((word) => '$' + word.length + '\\r\\n' + word + '\\r\\n').join(''));
     cache.on('data', () => (commands.length > 0 ? send(commands.shift()) : console.log('missed')));
     send(commands.shift());`;
-  const scenario = scenarioOf({ 'client.cjs': client }, (program) => ({
-    machines: { redis: redis(), client: program('client.cjs') },
+  const scenario = scenarioOf({ 'client.cjs': client, 'redis.cjs': respServer }, (program) => ({
+    machines: { redis: program('redis.cjs'), client: program('client.cjs') },
     durationMs: 1000,
     recoveryMs: 100,
     check: ({ logs }) => none(logs('missed')),

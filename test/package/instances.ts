@@ -99,6 +99,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
+  'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run compatibility': 'tools/test_full.mjs runs it',
   'npm run node-suite': 'tools/test_full.mjs runs it',
   'npm run site': 'site.test.ts runs it',

@@ -113,12 +113,6 @@ describe('layering', () => {
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
-          // Allow one upward import: the Redis service wraps the Redis model from scenarios/ in Redis's wire
-          // protocol.
-          .filter(
-            (target) =>
-              !(isUnder(source, 'sim/services/redis/') && target.startsWith('scenarios/models/redis')),
-          )
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');

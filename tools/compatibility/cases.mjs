@@ -12,7 +12,7 @@
 import { etcd, httpStub, redis } from 'detcd';
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
-const redisServer = () => ({ redis: redis({ members: 1 }) });
+const redisServer = () => ({ redis: redis() });
 const query = {
   method: 'POST',
   headers: { 'content-type': 'application/json' },

@@ -10,7 +10,6 @@ import type { Runtime } from '../../../sim/run/process.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import type { Scenario } from '../../../sim/run/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
-import { redis } from '../../../sim/services/redis/service.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
 
@@ -199,23 +198,6 @@ describe('faults', () => {
     );
     expect([logs, violations]).toMatchObject([[{ text: 'bye' }, { handles: ['timer (a.js:2)'] }], []]);
   });
-});
-
-it('Redis speaks its protocol', () => {
-  const commands =
-    'set a 1 px 50,incr a,set a 3 nx,lpush a x,multi,hset h f v,hgetall h,exec,pttl a,eval x 0'.split(',');
-  const files = {
-    'a.js': `require('net').connect(6379, 'redis').end(${JSON.stringify(`${commands.join('\n')}\n`)}).on('data', (text) => console.log(String(text)))`,
-  };
-  const { lines, violations } = simulated(files, (program) => ({
-    machines: { redis: redis(), a: program('a.js') },
-  }));
-  expect(lines.join('').replace(/ .*/g, '').replaceAll('\r\n', ' ')).toBe(
-    '+OK :2 $-1 -WRONGTYPE +OK +QUEUED +QUEUED *2 :1 *2 $1 f $1 v :50 -ERR ',
-  );
-  expect(violations).toMatchObject([
-    { id: 'process/fully-simulated', fields: { machine: 'redis', command: 'EVAL' } },
-  ]);
 });
 
 it('logs() parses logged objects and JSON lines, and a violation lists the lines involved', () => {

@@ -2,7 +2,7 @@ const { once } = require('node:events');
 const { Queue, Worker } = require('bullmq');
 const { serve } = require('./serve.cjs');
 
-const connection = { host: 'redis-1' };
+const connection = { host: 'redis' };
 const queue = new Queue('greetings', { connection });
 serve(async () => {
   await queue.add('greet', {});

@@ -1,5 +1,5 @@
 import { createClient } from 'redis';
 import { serve } from './serve.cjs';
 
-const redis = await createClient({ url: 'redis://redis-1' }).connect();
+const redis = await createClient({ url: 'redis://redis' }).connect();
 serve(async () => (await redis.set('k', 'hello')) && redis.get('k'));

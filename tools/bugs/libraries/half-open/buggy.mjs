@@ -4,7 +4,7 @@ import { defineCase } from '../../shared.mjs';
 export { failsCheck as isExpected } from '../../shared.mjs';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: {
-    redis: redis({ members: 1 }),
+    redis: redis(),
     sub: program('app.cjs', { args: ['subscriber'] }),
     pub: program('app.cjs', { args: ['publisher'] }),
   },

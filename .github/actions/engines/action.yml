@@ -1,0 +1,19 @@
+name: engines
+description: Builds the database engines into the user's cache, on Debian or Ubuntu
+runs:
+  using: composite
+  steps:
+    - run: |
+        sudo=$(command -v sudo || true)
+        $sudo apt-get -qq update && $sudo apt-get -qq install -y bison flex make perl bzip2 xz-utils
+      shell: bash
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - run: micromamba create -qy -p "$RUNNER_TEMP/emscripten" -c conda-forge emscripten=4.0.9
+      shell: bash
+    # Emscripten's directory comes last, because it has a Node of its own.
+    - run: echo "PATH=$PATH:$RUNNER_TEMP/emscripten/bin" >>"$GITHUB_ENV"
+      shell: bash
+    - run: npm run engines
+      shell: bash
