@@ -120,8 +120,8 @@ export class RespPairing<Tag> {
     return command.tag;
   }
 
-  /** Returns the tags of the commands that have no reply yet. */
-  get pending(): Tag[] {
-    return this.commands.slice(this.answered).map(({ tag }) => tag);
+  /** Returns the tags of the commands that have no reply yet, and forgets those commands. */
+  takePending(): Tag[] {
+    return this.commands.splice(this.answered).map(({ tag }) => tag);
   }
 }

@@ -1,25 +1,17 @@
 /**
- * Records the commands of a server's clients in the trace. Each is an operation on the server's lane, from the
- * read that completes the command to the write that completes its reply. Its cause is the segment that carried
- * it, which leads back to the client's write.
+ * Records a program's Redis commands in the trace. Each is an operation on that program's lane, like an HTTP
+ * call, from the write that completes the command to the read that completes its reply.
  */
 import { fromBytes } from '../../../core/base/bytes.ts';
 import { abridge } from '../../explain/action.ts';
-import {
-  describeCommand,
-  describeResp,
-  isRespError,
-  readResp,
-  type RespFrame,
-  RespPairing,
-  verbOf,
-} from '../../explain/resp.ts';
+import { describeCommand, describeResp, isRespError, readResp, type RespFrame, RespPairing } from '../../explain/resp.ts';
 import type { ProcessHost } from '../../run/process.ts';
+import type { RecordedCall } from '../../run/recorder.ts';
 import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import type { SocketAddress } from '../../world/ports.ts';
+import type { ConnectionTap } from '../../world/tcp_segment.ts';
 
 const descriptionLengthMax = 200;
-/** The arguments of these commands may contain a password. */
-const secretVerbs = new Set(['auth', 'hello', 'acl', 'migrate']);
 
 /** Splits one direction of a connection into values. */
 export class RespReader {
@@ -36,56 +28,64 @@ export class RespReader {
   }
 }
 
-interface Operation {
-  readonly id: number;
+interface PendingCommand {
+  /** Its `invoke` event. */
   readonly event: number;
+  readonly call: RecordedCall | undefined;
 }
 
-/** The commands on one connection. */
-export class CommandTracer {
-  private readonly host: ProcessHost;
-  private readonly clientName: string;
+/** Traces the commands that the process `client` sends from its local `port`. */
+export class CommandTap implements ConnectionTap {
+  private readonly client: ProcessHost;
+  private readonly port: SocketAddress['port'];
   private readonly commands = new RespReader();
   private readonly replies = new RespReader();
-  private readonly pairing = new RespPairing<Operation>();
+  private readonly pairing = new RespPairing<PendingCommand>();
 
-  constructor(host: ProcessHost, clientName: string) {
-    this.host = host;
-    this.clientName = clientName;
+  constructor(client: ProcessHost, port: SocketAddress['port']) {
+    this.client = client;
+    this.port = port;
   }
 
-  /** Takes bytes that the server has read. */
-  onRead(bytes: Uint8Array): void {
-    const { world, machine } = this.host;
-    for (const { value } of this.commands.read(bytes)) {
-      const verb = verbOf(value);
-      const command = secretVerbs.has(verb) ? verb.toUpperCase() : describeCommand(value);
-      const description = `${this.clientName}: ${abridge(command, descriptionLengthMax)}`;
-      const id = world.nextOperationId();
-      const text = world.trace.string(JSON.stringify({ kind: 'other', description }));
-      const kind = operationKindNames.indexOf('other');
-      const event = world.trace.add(Kind.invoke, machine.number, machine.cause, id, machine.number, kind, text);
-      this.pairing.add(value, { id, event });
-    }
-  }
-
-  /** Takes bytes that the server has written. */
   onWrite(bytes: Uint8Array): void {
-    for (const reply of this.replies.read(bytes)) {
-      const operation = this.pairing.take(reply);
-      if (operation !== undefined)
-        this.end(operation, isRespError(reply.value) ? 'fail' : 'ok', describeResp(reply.value));
+    const { world, machine } = this.client;
+    const { trace, recorder } = world;
+    for (const { value } of this.commands.read(bytes)) {
+      const description = abridge(describeCommand(value), descriptionLengthMax);
+      const event = trace.add(
+        Kind.invoke,
+        machine.number,
+        machine.cause,
+        world.nextOperationId(),
+        machine.number,
+        operationKindNames.indexOf('other'),
+        trace.string(JSON.stringify({ kind: 'other', description })),
+      );
+      const call = recorder?.beginCall(machine, event);
+      if (call !== undefined) recorder?.addFacts(machine, call, { port: this.port });
+      this.pairing.add(value, { event, call });
     }
   }
 
-  /** Ends the commands that have no reply. */
-  onClose(): void {
-    for (const operation of this.pairing.pending) this.end(operation, 'unknown', 'no reply');
+  onRead(bytes: Uint8Array): void {
+    for (const reply of this.replies.read(bytes)) {
+      const command = this.pairing.take(reply);
+      if (command !== undefined)
+        this.end(command, isRespError(reply.value) ? 'fail' : 'ok', describeResp(reply.value));
+    }
   }
 
-  private end({ id, event }: Operation, status: (typeof statusNames)[number], reply: string): void {
-    const { trace } = this.host.world;
-    const text = trace.string(JSON.stringify({ description: abridge(reply, descriptionLengthMax) }));
-    trace.add(Kind.return, this.host.machine.number, event, id, statusNames.indexOf(status), 0, text);
+  onClose(): void {
+    for (const command of this.pairing.takePending()) this.end(command, 'unknown', 'connection closed');
+  }
+
+  private end({ event, call }: PendingCommand, status: (typeof statusNames)[number], reply: string): void {
+    const { world, machine } = this.client;
+    const { trace } = world;
+    const description = abridge(reply, descriptionLengthMax);
+    const text = trace.string(JSON.stringify({ description }));
+    world.counts.operations[status]++;
+    trace.add(Kind.return, machine.number, event, trace.arg(event, 0), statusNames.indexOf(status), 0, text);
+    if (call !== undefined) world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
   }
 }
