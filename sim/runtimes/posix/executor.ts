@@ -12,9 +12,10 @@
  *
  * As on Linux, signals are delivered and threads are preempted when a system call returns.
  */
-import { msg, verbatim } from '../../base/message.ts';
+import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { fullySimulated, noFailure } from '../../run/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
+import { withLoopLimit } from '../../world/open_call.ts';
 import { Errno, hasFlag, Signal, SystemError } from './abi.ts';
 import type { Executor, Kernel } from './kernel.ts';
 import type { Blocking, OpenCall, Suspension, Thread } from './process.ts';
@@ -31,6 +32,8 @@ const departure = new Error('the thread leaves its call stack');
 /** The calls that the C library makes in the middle of updating its own state. No other code may run in them. */
 const atomicCalls = new Set(['grow_heap', 'event']);
 const framesShown = 6;
+/** The wall time after which a turn counts as an endless loop. V8 may be compiling the code during it. */
+const turnSecondsMax = 30;
 
 /** Ends the running process, because it needs something that the kernel does not have. */
 export function failUnsupported(kernel: Kernel, feature: string): never {
@@ -48,7 +51,7 @@ export function failUnsupported(kernel: Kernel, feature: string): never {
 }
 
 /** Returns the innermost functions of the program in an error's stack. Their addresses are left out. */
-function programFrames({ stack = '' }: Error) {
+function programFrames({ stack = '' }: Pick<Error, 'stack'>): StructuredMessage[] {
   const frames = [...stack.matchAll(/at (?:\S+\.)?(\S+) \(wasm:/g)];
   return frames.slice(0, framesShown).map(([, name]) => verbatim(`at ${name}`));
 }
@@ -80,7 +83,7 @@ export class AsyncifyExecutor implements Executor {
     kernel.running = thread;
     try {
       this.restore(thread);
-      thread.enter();
+      withLoopLimit(turnSecondsMax, this.describeLoop, thread.enter);
       this.save(thread);
     } catch (error) {
       kernel.running = null;
@@ -89,6 +92,14 @@ export class AsyncifyExecutor implements Executor {
       kernel.running = null;
     }
   }
+
+  private readonly describeLoop = (stack: string): string => {
+    const { host, process } = this.kernel;
+    return [
+      `${process.image.name} on ${host.name} has run for ${turnSecondsMax} s without a system call or a preemption point. No virtual time passes until it reaches one.`,
+      ...programFrames({ stack }).map(({ message }) => `    ${message}`),
+    ].join('\n');
+  };
 
   leave(then: () => void): never {
     this.afterDeparture = then;

@@ -6,7 +6,7 @@
  * the machine's disk when it is first written (see `LowerLayer`).
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join, posix } from 'node:path';
+import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { deflateSync, inflateSync } from 'node:zlib';
 import { version } from '../../../core/version.ts';
@@ -75,23 +75,26 @@ export class FileImage implements LowerLayer {
 }
 
 /**
- * Returns the files of a real directory, as they appear at `mountPoint`. Their contents are read when needed.
- * A file `NAME.wasm` appears as the executable `NAME`. `directoryMode` applies to every directory (default 0o755).
+ * Returns the files of a real directory, as they appear at `/`. Their contents are read when needed. The files in
+ * a directory called `bin` are executable. The real permissions are ignored, because packages do not keep them.
  */
-export function imageOfDirectory(directory: string, mountPoint: string, directoryMode = 0o755): FileImage {
+export function imageOfDirectory(directory: string): FileImage {
   const entries: [string, ImageEntry][] = [];
-  const visit = (real: string, path: string): void => {
-    const status = statSync(real);
+  const visit = (path: string): void => {
+    const contents = join(directory, path);
+    const status = statSync(contents);
     if (status.isDirectory()) {
-      entries.push([path, { ...directoryEntry, mode: directoryMode }]);
-      for (const name of readdirSync(real)) visit(join(real, name), `${path}/${name}`);
-    } else {
-      const mode = path.endsWith('.wasm') ? 0o755 : 0o644;
-      entries.push([path.replace(/\.wasm$/, ''), { isDirectory: false, size: status.size, mode, contents: real }]);
-    }
+      entries.push([path, directoryEntry]);
+      for (const name of readdirSync(contents)) visit(`${path}/${name}`);
+    } else entries.push([path, { isDirectory: false, size: status.size, mode: isProgram(path) ? 0o755 : 0o644, contents }]);
   };
-  visit(directory, posix.normalize(mountPoint).replace(/\/$/, ''));
+  visit('');
   return new FileImage(entries);
+}
+
+/** Whether a file of an engine is one of its programs. */
+export function isProgram(path: string): boolean {
+  return /\/bin\/[^/]+$/.test(path);
 }
 
 /** Remembers the image of a machine, for `captureImage`. */

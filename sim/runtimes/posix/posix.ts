@@ -20,7 +20,7 @@ import { networkCalls } from './calls/network.ts';
 import { processCalls } from './calls/processes.ts';
 import { signalCalls } from './calls/signals.ts';
 import { AsyncifyExecutor, type SystemCalls } from './executor.ts';
-import { type FileImage, imageOfDirectory, recordMount } from './file_image.ts';
+import { type FileImage, imageOfDirectory, isProgram, recordMount } from './file_image.ts';
 import { type Command, Kernel, type PosixObserver } from './kernel.ts';
 import type { KernelProcess } from './process.ts';
 import { compile, type Instantiate, Program } from './program.ts';
@@ -33,10 +33,8 @@ export interface Engine {
   readonly name: string;
   /** Identifies the contents of its files. */
   readonly hash: string;
-  /** The real directory with its files. Each `NAME.wasm` in it is the program `NAME`. */
+  /** The real directory with its files. Machines see it at `/`. The files in any `bin` are the programs. */
   readonly directory: string;
-  /** Where machines see that directory (default `/`). */
-  readonly mountPoint?: string;
   /**
    * Replaces the WebAssembly compiler, for tests that have no C toolchain.
    * @internal
@@ -76,12 +74,11 @@ class LoadedEngine {
 
   constructor(engine: Engine) {
     this.engine = engine;
-    this.files = imageOfDirectory(engine.directory, engine.mountPoint ?? '/');
+    this.files = imageOfDirectory(engine.directory);
   }
 
   readonly findProgram = (path: string): Program | null => {
-    const entry = this.files.find(path);
-    if (entry?.isDirectory !== false || entry.mode !== 0o755) return null;
+    if (this.files.find(path)?.isDirectory !== false || !isProgram(path)) return null;
     const program =
       this.programs.get(path) ??
       new Program(withoutWatchdog(() => (this.engine.compile ?? compile)(this.files.read(path))));
@@ -93,9 +90,8 @@ class LoadedEngine {
 const loadedEngines = new Map<string, LoadedEngine>();
 
 function load(engine: Engine): LoadedEngine {
-  const key = JSON.stringify([engine.hash, engine.mountPoint]);
-  const loaded = loadedEngines.get(key) ?? new LoadedEngine(engine);
-  loadedEngines.set(key, loaded);
+  const loaded = loadedEngines.get(engine.hash) ?? new LoadedEngine(engine);
+  loadedEngines.set(engine.hash, loaded);
   return loaded;
 }
 
@@ -184,7 +180,7 @@ export class PosixRuntime implements Runtime<PosixProcess> {
   start(host: ProcessHost): PosixProcess {
     const { engine, image: source, command, stopSignal = 'SIGTERM', observe } = this.options;
     const known = this.machines.get(host.machine.number);
-    if (this.machines.size === 0) host.world.addEvent('note', `engine ${engine.name} ${engine.hash}`);
+    host.world.modules.add(engine.hash);
     const image = known?.image ?? (typeof source === 'function' ? source(host) : source);
     const kernel = bootKernel(host, engine, image, observe?.(host));
     this.machines.set(host.machine.number, { kernel, image });

@@ -5,7 +5,6 @@
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
-import { formatMessage } from '../../base/message.ts';
 import type { VirtualMachine } from '../../run/machine.ts';
 import { ProcessHost } from '../../run/process.ts';
 import { ProcessMachine } from '../../run/process_machine.ts';
@@ -167,7 +166,7 @@ export class Sandbox {
     const problem =
       violation === undefined
         ? [`${this.kernel.host.name} did not finish a step in ${timeoutNs / nsPerSecond} s of virtual time`]
-        : [violation, ...violation.details].map((each) => formatMessage(each));
+        : [violation, ...violation.details].map(({ message }) => message);
     throw new UsageError([...problem, ...this.output.trimEnd().split('\n').slice(-linesShown)].join('\n'));
   }
 

@@ -244,6 +244,12 @@ export class VirtualDisk implements Disk {
     });
   }
 
+  /** Whether an `fsync` with these arguments would have nothing to write, to wait for or to report. */
+  isDurable(target: Node, above: readonly VirtualDirectory[]): boolean {
+    if (target.kind === 'file' && (target.hasUnsynced() || target.writeError !== null)) return false;
+    return !this.syncs.some((sync) => sync.target === target) && !this.names.hasCovered([target, ...above]);
+  }
+
   private submit(sync: PendingSync): void {
     const { latency } = this;
     const { syncMinNs, syncMeanNs } = isUnder(sync.path, latency.under ?? '') ? latency : defaultDiskLatency;

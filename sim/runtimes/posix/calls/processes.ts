@@ -2,6 +2,7 @@
 import { Errno, hasFlag, SystemError, userId } from '../abi.ts';
 import type { SystemCalls } from '../executor.ts';
 import { exitStatus, type Kernel } from '../kernel.ts';
+import { memoryBytesMax } from '../memory.ts';
 import { type Blocking, type KernelProcess, type OpenCall, Thread } from '../process.ts';
 import { absolutePath } from './files.ts';
 import { allocate } from './memory.ts';
@@ -155,6 +156,8 @@ export const processCalls = {
   getgid32: () => userId,
   getegid32: () => userId,
   prlimit64,
+  /** For `sysconf`. */
+  emscripten_get_heap_max: () => memoryBytesMax,
   uname({ memory, host }: Kernel, at: number) {
     for (const [index, field] of ['Linux', host.name.slice(0, 64), '6.0.0', 'detcd', 'wasm32', ''].entries())
       memory.setText(at + nameFieldBytes * index, field);

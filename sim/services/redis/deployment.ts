@@ -1,0 +1,196 @@
+/**
+ * The servers and Sentinels of one run. They are unmodified programs, so their state is read from their logs.
+ * A line's prefix has the role of its process: M for a primary, S for a replica, X for a Sentinel, and C for a
+ * child that saves the data.
+ *
+ *     7:S 01 Jan 2024 00:00:01.250 * Connecting to PRIMARY 10.0.0.1:6379
+ *
+ * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed primary
+ * which still considers itself one ranks below its successor.
+ */
+import { nsPerSecond } from '../../../core/limits.ts';
+import { UsageError } from '../../base/input.ts';
+import { msg, verbatim } from '../../base/message.ts';
+import { type ProcessHost, tapConnections } from '../../run/process.ts';
+import { ProcessMachine, type SpawnedProcess } from '../../run/process_machine.ts';
+import type { ServiceContext } from '../../run/service.ts';
+import type { World } from '../../run/world.ts';
+import { loadEngine } from '../../runtimes/posix/engine.ts';
+import { type PosixObserver, PosixRuntime } from '../../runtimes/posix/posix.ts';
+import type { Property } from '../../trace/violation.ts';
+import { addressOf } from '../../world/dns.ts';
+import { CommandTap } from './commands.ts';
+import { dataDirectory, type RedisSettings, sentinelConfig, sentinelPort, serverConfig, serverPort } from './config.ts';
+
+/** A server or a Sentinel, through all its starts. */
+export interface Instance {
+  readonly spawned: SpawnedProcess;
+  /** Whether it has accepted connections since it last started. */
+  hasStarted: boolean;
+  isPrimary: boolean;
+  /** Whether it has ever caught up with a primary. */
+  hasSynchronized: boolean;
+  epoch: number;
+  /** The warnings since it last started. */
+  warnings: string[];
+}
+
+const recovers: Property = {
+  id: 'redis/recovers',
+  guarantee: 'Every server and Sentinel starts again once the faults are healed.',
+};
+
+const program = '/usr/local/bin/valkey-server';
+const recoveryNsMax = 30 * nsPerSecond;
+const warningsShown = 3;
+
+const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
+const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
+const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
+const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
+
+/** Returns whether the process is running and has loaded its data. */
+export const isServing = ({ spawned, hasStarted }: Instance): boolean => spawned.isUp && hasStarted;
+
+/** The processes of a `redis()` service in one run. */
+export class Deployment {
+  readonly world: World;
+  readonly servers: readonly Instance[];
+  private readonly sentinels: readonly Instance[];
+  private readonly context: ServiceContext;
+  private readonly hasReplicas: boolean;
+  private readonly runtimes: PosixRuntime[] = [];
+  private promotions = 0;
+
+  constructor(context: ServiceContext, settings: RedisSettings) {
+    const { world, members } = context;
+    this.world = world;
+    this.context = context;
+    this.hasReplicas = settings.replicas > 0;
+    // In processes(), a standalone server may be given several machines. Each is then a primary of its own.
+    const servers = settings.sentinels === 0 ? members : members.slice(0, 1 + settings.replicas);
+    const sentinels = members.slice(0, settings.sentinels);
+    const primaryOf = (machine: number) => (this.hasReplicas && machine !== servers[0] ? servers[0] : undefined);
+    this.servers = this.install('server', servers, sentinels.length > 0, (machine) =>
+      serverConfig(settings, primaryOf(machine)),
+    );
+    this.sentinels = this.install('sentinel', sentinels, true, (machine) =>
+      sentinelConfig(settings, servers, sentinels, machine),
+    );
+    world.declare(recovers);
+  }
+
+  /** The running primary that was promoted last. */
+  get primary(): Instance | undefined {
+    return this.servers.filter((each) => isServing(each) && each.isPrimary).sort((a, b) => b.epoch - a.epoch)[0];
+  }
+
+  /** Whether the boot phase is over. */
+  get isReady(): boolean {
+    const isCurrent = (each: Instance): boolean => each.isPrimary || each.hasSynchronized;
+    return this.servers.every(isServing) && this.servers.every(isCurrent) && this.sentinels.every(isServing);
+  }
+
+  /** Reports each process that still cannot start some time after the recovery phase. */
+  checkRecovery(): void {
+    const { world } = this;
+    const all = [...this.servers, ...this.sentinels];
+    if (!all.every(isServing)) world.run(world.scheduler.nowNs + recoveryNsMax, () => all.every(isServing));
+    for (const { spawned, warnings } of all.filter((each) => !isServing(each))) {
+      const machine = world.nameOf(spawned.number);
+      world.report(recovers, msg('redis/no-recovery', '{machine} does not recover', { machine }), {
+        details: warnings.slice(-warningsShown).map(verbatim),
+      });
+    }
+  }
+
+  dispose(): void {
+    for (const runtime of this.runtimes) runtime.dispose();
+  }
+
+  /** Puts a server or a Sentinel on each of these machines. `isNamed` is set if a machine may have both. */
+  private install(
+    kind: 'server' | 'sentinel',
+    machines: readonly number[],
+    isNamed: boolean,
+    configOf: (machine: number) => string,
+  ): Instance[] {
+    const { world, context } = this;
+    const configFile = `${dataDirectory}/${kind === 'server' ? 'valkey' : 'sentinel'}.conf`;
+    const runtime = new PosixRuntime({
+      engine: loadEngine('valkey'),
+      command({ files, machine }) {
+        if (files.peek(configFile) === null) files.install(configFile, Buffer.from(configOf(machine.number)));
+        return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
+      },
+      observe: (host) => this.observe(host, instances[machines.indexOf(host.machine.number)] as Instance),
+    });
+    this.runtimes.push(runtime);
+    const spawnOn = (number: number): SpawnedProcess => {
+      const known = world.endpoints[number];
+      const machine = known instanceof ProcessMachine ? known : new ProcessMachine(world, number);
+      return machine.install(runtime, { restart: 'always', process: kind });
+    };
+    const spawned = isNamed ? machines.map(spawnOn) : context.spawn(runtime, { restart: 'always' });
+    const instances = spawned.map(
+      (each): Instance => ({
+        spawned: each,
+        hasStarted: false,
+        isPrimary: false,
+        hasSynchronized: false,
+        epoch: 0,
+        warnings: [],
+      }),
+    );
+    for (const machine of machines) this.traceClients(machine, kind === 'server' ? serverPort : sentinelPort);
+    return instances;
+  }
+
+  /** Replication, monitoring and the queries of checks are not traced. A workload records its own operations. */
+  private traceClients(machine: number, port: number): void {
+    const { world } = this;
+    tapConnections(world, { machine, port }, (client, localPort) => {
+      const isOwn = [...this.servers, ...this.sentinels].some(({ spawned }) => spawned.host === client.root);
+      const isWorkload = world.lanes[client.machine.number]?.kind === 'client';
+      return isOwn || isWorkload || world.isOver ? undefined : new CommandTap(client, localPort);
+    });
+  }
+
+  private observe(host: ProcessHost, instance: Instance): PosixObserver {
+    const { name } = this.context;
+    let configError: string[] | undefined;
+    instance.hasStarted = false;
+    // A process that fails at every start is reported with the reason of its last complete attempt.
+    const warnings: string[] = [];
+    return {
+      onLog: (line) => {
+        const [, role = '', level = '#', text = line] = logLine.exec(line) ?? [];
+        if (text.trim() === '') return;
+        if (level === '#' && warnings.push(text) > 0) instance.warnings = warnings;
+        configError?.push(text);
+        // Valkey rewrites the file later, so only an error at the first start is the user's.
+        if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
+        if (startedLine.test(text)) instance.hasStarted = true;
+        if (synchronizedLine.test(text)) instance.hasSynchronized = true;
+        if (instance.hasStarted && (role === 'M' || role === 'S')) this.updateRole(host, instance, role, text);
+        host.log(text, { level: level === '#' ? 'warning' : 'info' });
+      },
+      onExit() {
+        if (configError === undefined) return;
+        const reason = configError.filter((text) => !text.startsWith('Reading the configuration'));
+        throw new UsageError(`machines.${name}: Valkey rejects its configuration:\n${reason.join('\n')}`);
+      },
+    };
+  }
+
+  private updateRole(host: ProcessHost, instance: Instance, role: 'M' | 'S', text: string): void {
+    instance.isPrimary = role === 'M';
+    if (!this.hasReplicas) return;
+    if (text.startsWith('PRIMARY MODE enabled')) instance.epoch = ++this.promotions;
+    const address = followsLine.exec(text)?.[1];
+    const followed = this.servers.find(({ spawned }) => addressOf(spawned.number) === address);
+    const leader = instance.isPrimary ? instance.spawned.number : (followed?.spawned.number ?? host.status.leader);
+    if (followed !== undefined) instance.epoch = followed.epoch;
+    host.setStatus({ role: instance.isPrimary ? 'leader' : 'follower', epoch: instance.epoch, leader: leader ?? 0 });
+  }
+}
