@@ -25,6 +25,7 @@ static THREAD_LOCAL int thread_errno;
 int *__errno_location(void) {
   return &thread_errno;
 }
+ALIAS(___errno_location, __errno_location);
 
 extern char **environ;
 void __wasm_call_ctors(void);

@@ -16,8 +16,8 @@ import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { Signal, type SignalName } from './abi.ts';
 import { captureImage, type FileImage } from './file_image.ts';
 import type { Command, Kernel, PosixObserver } from './kernel.ts';
-import { bootKernel, type Engine, startCommand } from './posix.ts';
 import type { KernelProcess } from './process.ts';
+import { bootKernel, type Engine, startCommand } from './runtime.ts';
 
 /** How much virtual time a blocking step may take. */
 const defaultTimeoutNs = 600 * nsPerSecond;

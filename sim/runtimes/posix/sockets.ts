@@ -112,13 +112,14 @@ export class Socket extends OpenFile {
   override read(bytesMax: number, peeks = false): Uint8Array | number {
     const { connection, kernel } = this;
     if (connection === null) return -Errno.ENOTCONN;
-    if (this.peeked.length === 0) {
-      const result = connection.read(bytesMax);
-      if (result === 'EAGAIN' && this.isShutDown.read) return endOfFile;
-      if (typeof result === 'string') return -Errno[result];
-      if (result === null) return this.error === null || connection.hasPeerEnded ? endOfFile : -this.takeErrno();
+    const result = this.peeked.length < bytesMax ? connection.read(bytesMax - this.peeked.length) : 'EAGAIN';
+    if (result instanceof Uint8Array) {
       kernel.observer.onRead?.(connection, result, kernel.process.pid);
-      this.peeked = result;
+      this.peeked = this.peeked.length === 0 ? result : Buffer.concat([this.peeked, result]);
+    } else if (result !== null && result !== 'EAGAIN') this.error = result;
+    if (this.peeked.length === 0) {
+      if (result === 'EAGAIN') return this.isShutDown.read ? endOfFile : -Errno.EAGAIN;
+      return this.error === null || connection.hasPeerEnded ? endOfFile : -this.takeErrno();
     }
     const bytes = this.peeked.subarray(0, bytesMax);
     if (!peeks) this.peeked = bytes.length === this.peeked.length ? endOfFile : this.peeked.subarray(bytesMax);
