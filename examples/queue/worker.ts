@@ -15,4 +15,6 @@ async function pay(order: string) {
 }
 
 const options = { connection: { host: 'redis' }, lockDuration: 1000, stalledInterval: 500 };
-new Worker('payouts', (job) => pay(job.data.order), options).on('error', (error) => console.log(error.message));
+new Worker('payouts', (job) => pay(job.data.order), options).on('error', (error) =>
+  console.log(error.message),
+);

@@ -30,7 +30,8 @@ const depthMax = 16;
 const lineEndBytes = 2;
 
 /** Returns whether a value is an array, a set or a map. */
-export const isRespList = (value: RespValue | undefined): value is readonly RespValue[] => Array.isArray(value);
+export const isRespList = (value: RespValue | undefined): value is readonly RespValue[] =>
+  Array.isArray(value);
 
 /** Returns whether a value is an error reply. */
 export const isRespError = (value: RespValue): value is RespError =>

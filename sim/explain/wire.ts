@@ -289,7 +289,11 @@ function decodeResp(client: string, server: string): Exchange[] {
   });
   for (const reply of respFrames(server)) {
     const at = pairing.take(reply) ?? exchanges.length;
-    exchanges[at] = { ...exchanges[at], protocol: 'resp', response: messageOf(reply, describeResp(reply.value)) };
+    exchanges[at] = {
+      ...exchanges[at],
+      protocol: 'resp',
+      response: messageOf(reply, describeResp(reply.value)),
+    };
   }
   return exchanges.map((each) => ({ ...each, isSetup: isRespSetup(each) }));
 }

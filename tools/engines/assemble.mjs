@@ -38,30 +38,37 @@ export async function link(compiler, name, { inputs, modules = {}, hooks }) {
   const own = [{ file: 'modules.c', flags: [] }, ...(hooks === undefined ? [] : [hooks])];
   const texts = own.map(({ file }) => readFileSync(join(enginesDirectory, file), 'utf8'));
   const key = [compiler.identity, hashOfTree(shimDirectory), texts, inputs, modules];
-  const directory = await stage({ name: `link-${name}`, title: `Linking ${name}`, inputs: key }, async (step) => {
-    const entries = Object.entries(modules).flatMap(([module, symbols]) =>
-      Object.entries(symbols).map(([symbol, target]) => ` \\\n  X("${module}", "${symbol}", ${target})`),
-    );
-    writeFileSync(join(step.directory, 'modules.h'), `#define SYMBOLS(X)${entries.join('')}\n`);
-    const units = own.map(({ file, flags }) => ({
-      file,
-      object: `${basename(file)}.o`,
-      flags: [...flags, `-I${step.directory}`, `-I${shimDirectory}`],
-    }));
-    await compiler.compile(step, enginesDirectory, units);
-    const wrapped = new Set(texts.join('').match(/(?<=\b__wrap_)[a-zA-Z]\w*(?=\()/g));
-    const commands = linkCommands({
-      inputs: [...units.map((unit) => unit.object), ...[...wrapped].map((each) => `--wrap=${each}`), ...inputs],
-      output: name,
-      emscripten: compiler.emscripten,
-      sysroot: compiler.sysroot,
-    });
-    const env = { ...compiler.env, BINARYEN_CORES: String(compiler.jobs) };
-    for (const [tool, ...args] of commands) {
-      step.progress = tool;
-      await step.run(compiler.pathOf(tool), args, { env });
-    }
-  });
+  const directory = await stage(
+    { name: `link-${name}`, title: `Linking ${name}`, inputs: key },
+    async (step) => {
+      const entries = Object.entries(modules).flatMap(([module, symbols]) =>
+        Object.entries(symbols).map(([symbol, target]) => ` \\\n  X("${module}", "${symbol}", ${target})`),
+      );
+      writeFileSync(join(step.directory, 'modules.h'), `#define SYMBOLS(X)${entries.join('')}\n`);
+      const units = own.map(({ file, flags }) => ({
+        file,
+        object: `${basename(file)}.o`,
+        flags: [...flags, `-I${step.directory}`, `-I${shimDirectory}`],
+      }));
+      await compiler.compile(step, enginesDirectory, units);
+      const wrapped = new Set(texts.join('').match(/(?<=\b__wrap_)[a-zA-Z]\w*(?=\()/g));
+      const commands = linkCommands({
+        inputs: [
+          ...units.map((unit) => unit.object),
+          ...[...wrapped].map((each) => `--wrap=${each}`),
+          ...inputs,
+        ],
+        output: name,
+        emscripten: compiler.emscripten,
+        sysroot: compiler.sysroot,
+      });
+      const env = { ...compiler.env, BINARYEN_CORES: String(compiler.jobs) };
+      for (const [tool, ...args] of commands) {
+        step.progress = tool;
+        await step.run(compiler.pathOf(tool), args, { env });
+      }
+    },
+  );
   return join(directory, name);
 }
 
@@ -77,7 +84,9 @@ function noticesIn(directories) {
   const comments = directories.flatMap((directory) =>
     filesBelow(directory)
       .filter((path) => /\.[ch]$/.test(path))
-      .flatMap((path) => readFileSync(join(directory, path), 'utf8').match(/\/\*[^]*?\*\/|(?:^\/\/.*\n)+/gm) ?? []),
+      .flatMap(
+        (path) => readFileSync(join(directory, path), 'utf8').match(/\/\*[^]*?\*\/|(?:^\/\/.*\n)+/gm) ?? [],
+      ),
   );
   return [...new Set(comments.filter((comment) => grants.test(comment)))].join('\n\n');
 }

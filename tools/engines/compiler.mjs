@@ -3,7 +3,17 @@
 // `configure` scripts and makefiles get the compiler as a shell script, `wasm-cc`, on their PATH. So the flags
 // that they record in a program contain no path of the machine that built it.
 import { execFileSync } from 'node:child_process';
-import { accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
 import { BuildError, stage } from './stage.mjs';
@@ -36,7 +46,9 @@ function isExecutable(path) {
 export function requireTools(names) {
   const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
   if (missing.length === 0) return;
-  const hint = missing.includes('em-config') ? `\nem-config and embuilder are part of Emscripten. ${emscriptenHint}` : '';
+  const hint = missing.includes('em-config')
+    ? `\nem-config and embuilder are part of Emscripten. ${emscriptenHint}`
+    : '';
   throw new BuildError(`The build needs these programs on the PATH: ${missing.join(', ')}.${hint}`);
 }
 
@@ -64,7 +76,9 @@ export async function createCompiler(jobs) {
       rmSync(join(step.directory, tool), { force: true });
       symlinkSync(join(llvm, tool), join(step.directory, tool));
     }
-    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`].map((word) => `'${word}'`).join(' ');
+    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`]
+      .map((word) => `'${word}'`)
+      .join(' ');
     const script = `#!/bin/sh
 for argument; do
   case $argument in -c | -E | -MM | --version) exec ${clang} "$@" ;; esac
@@ -74,7 +88,14 @@ exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
 `;
     writeFileSync(join(step.directory, 'wasm-cc'), script, { mode: 0o755 });
   });
-  return new Compiler({ bin, llvm, binaryen: join(config('BINARYEN_ROOT'), 'bin'), emscripten, sysroot, jobs });
+  return new Compiler({
+    bin,
+    llvm,
+    binaryen: join(config('BINARYEN_ROOT'), 'bin'),
+    emscripten,
+    sysroot,
+    jobs,
+  });
 }
 
 /** Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`. */
@@ -122,7 +143,7 @@ class Compiler {
   async compile(step, root, units) {
     const queue = [...units];
     const work = async () => {
-      for (let unit; (unit = queue.shift()) !== undefined; ) {
+      for (let unit; (unit = queue.shift()) !== undefined;) {
         step.progress = `${units.length - queue.length} of ${units.length} files`;
         const object = join(step.directory, unit.object);
         if (existsSync(object)) continue;
@@ -151,7 +172,9 @@ class Compiler {
 
   /** Returns the names of the global symbols that object files define. */
   async symbols(step, objects) {
-    const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], { env: this.env });
+    const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], {
+      env: this.env,
+    });
     return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => name);
   }
 }

@@ -46,7 +46,13 @@ const uuidGroup = {
     ...['gen_uuid', 'pack', 'unpack', 'unparse', 'predefined'].map((name) => `libuuid/src/${name}.c`),
     'lib/randutils.c',
   ],
-  flags: ['-D_GNU_SOURCE', '-D_PATH_LOCALSTATEDIR="/var"', '-Iinclude', '-Ilibuuid/src', ...uuidFeatures.map((name) => `-DHAVE_${name}=1`)],
+  flags: [
+    '-D_GNU_SOURCE',
+    '-D_PATH_LOCALSTATEDIR="/var"',
+    '-Iinclude',
+    '-Ilibuuid/src',
+    ...uuidFeatures.map((name) => `-DHAVE_${name}=1`),
+  ],
 };
 
 /** Returns util-linux's source tree, with `libuuid.a` in it. */

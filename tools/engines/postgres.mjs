@@ -18,7 +18,8 @@ export const postgres = {
     const clients = await compileClients(compiler, tree);
     const modulesDirectory = await compileModules(compiler, tree, { openssl, utilLinux });
     const modules = readModuleTable(modulesDirectory);
-    const shared = (suffix) => ['common', 'port'].map((name) => join(tree, `src/${name}/libpg${name}${suffix}.a`));
+    const shared = (suffix) =>
+      ['common', 'port'].map((name) => join(tree, `src/${name}/libpg${name}${suffix}.a`));
     const server = await link(compiler, 'postgres', {
       inputs: [
         ...serverObjects(tree),
@@ -49,8 +50,8 @@ export const postgres = {
         libuuid: join(utilLinux, 'Documentation/licenses/COPYING.BSD-3-Clause'),
       },
       noticeDirectories: [
-        ...['src/backend', 'src/common', 'src/port', ...extensions.map((name) => `contrib/${name}`)].map((path) =>
-          join(tree, path),
+        ...['src/backend', 'src/common', 'src/port', ...extensions.map((name) => `contrib/${name}`)].map(
+          (path) => join(tree, path),
         ),
         join(utilLinux, 'libuuid/src'),
       ],

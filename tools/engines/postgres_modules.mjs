@@ -30,7 +30,12 @@ function listModules(root, { openssl, utilLinux }) {
     ...Object.fromEntries(extensions.map((name) => [name, inDirectory(`contrib/${name}`)])),
     ...Object.fromEntries(conversionNames.map((name) => [name, inDirectory(`${conversions}/${name}`)])),
     pgcrypto: inDirectory('contrib/pgcrypto', `-I${openssl}/include`),
-    'uuid-ossp': inDirectory('contrib/uuid-ossp', '-DHAVE_UUID_E2FS', '-DHAVE_UUID_H', `-I${utilLinux}/libuuid/src`),
+    'uuid-ossp': inDirectory(
+      'contrib/uuid-ossp',
+      '-DHAVE_UUID_E2FS',
+      '-DHAVE_UUID_H',
+      `-I${utilLinux}/libuuid/src`,
+    ),
     plpgsql: inDirectory('src/pl/plpgsql/src'),
     pgoutput: inDirectory('src/backend/replication/pgoutput'),
     libpqwalreceiver: inDirectory('src/backend/replication/libpqwalreceiver', `-I${libpq}`),
@@ -49,27 +54,30 @@ function listModules(root, { openssl, utilLinux }) {
  */
 export function compileModules(compiler, root, libraries) {
   const inputs = [[root, ...Object.values(libraries)].map((path) => basename(path)), extensions, commonFlags];
-  return stage({ name: 'postgres-modules', title: "Compiling PostgreSQL's modules", inputs }, async (step) => {
-    const generated = ['pl_gram.c', 'plerrcodes.h', 'pl_reserved_kwlist_d.h', 'pl_unreserved_kwlist_d.h'];
-    await compiler.make(step, ['-C', 'src/pl/plpgsql/src', ...generated], root);
-    await compiler.make(step, ['-C', 'contrib/fuzzystrmatch', 'daitch_mokotoff.h'], root);
-    const table = {};
-    const modules = Object.entries(listModules(root, libraries)).sort(([a], [b]) => (a < b ? -1 : 1));
-    const groups = modules.map(([name, { files, flags }]) => ({
-      name,
-      files,
-      flags: [
-        ...commonFlags,
-        ...flags,
-        preemptionFlag,
-        ...entryPoints.map((symbol) => `-D${symbol}=${linkName(name, symbol)}`),
-      ],
-    }));
-    const objects = await compiler.library(step, root, 'modules.a', groups);
-    for (const [i, { name }] of groups.entries())
-      table[name] = exportsOf(name, await compiler.symbols(step, objects[i]));
-    writeFileSync(join(step.directory, 'modules.json'), JSON.stringify(table));
-  });
+  return stage(
+    { name: 'postgres-modules', title: "Compiling PostgreSQL's modules", inputs },
+    async (step) => {
+      const generated = ['pl_gram.c', 'plerrcodes.h', 'pl_reserved_kwlist_d.h', 'pl_unreserved_kwlist_d.h'];
+      await compiler.make(step, ['-C', 'src/pl/plpgsql/src', ...generated], root);
+      await compiler.make(step, ['-C', 'contrib/fuzzystrmatch', 'daitch_mokotoff.h'], root);
+      const table = {};
+      const modules = Object.entries(listModules(root, libraries)).sort(([a], [b]) => (a < b ? -1 : 1));
+      const groups = modules.map(([name, { files, flags }]) => ({
+        name,
+        files,
+        flags: [
+          ...commonFlags,
+          ...flags,
+          preemptionFlag,
+          ...entryPoints.map((symbol) => `-D${symbol}=${linkName(name, symbol)}`),
+        ],
+      }));
+      const objects = await compiler.library(step, root, 'modules.a', groups);
+      for (const [i, { name }] of groups.entries())
+        table[name] = exportsOf(name, await compiler.symbols(step, objects[i]));
+      writeFileSync(join(step.directory, 'modules.json'), JSON.stringify(table));
+    },
+  );
 }
 
 const linkName = (module, symbol) => `${module.replaceAll('-', '_')}_${symbol}`;
@@ -95,7 +103,16 @@ export function readModuleTable(directory) {
  * The files of src/common that libpq needs, and that the server has too in a variant which allocates with
  * palloc. libpq gets its own copies, under other names.
  */
-const libpqCommon = ['cryptohash', 'hmac', 'jsonapi', 'link-canary', 'md5_common', 'saslprep', 'scram-common', 'unicode_norm'];
+const libpqCommon = [
+  'cryptohash',
+  'hmac',
+  'jsonapi',
+  'link-canary',
+  'md5_common',
+  'saslprep',
+  'scram-common',
+  'unicode_norm',
+];
 const libpqOmitted = /openssl|gssapi|win32|secure-common|legacy/;
 
 const initdbFiles = [
@@ -111,7 +128,13 @@ export function compileClients(compiler, root) {
     const renames = join(step.directory, 'renames.h');
     const symbols = await compiler.symbols(step, objects);
     writeFileSync(renames, symbols.map((name) => `#define ${name} libpq_${name}\n`).join(''));
-    const flags = [...commonFlags, `-I${libpq}`, '-Isrc/port', '-Isrc/timezone', '-DUSE_PRIVATE_ENCODING_FUNCS'];
+    const flags = [
+      ...commonFlags,
+      `-I${libpq}`,
+      '-Isrc/port',
+      '-Isrc/timezone',
+      '-DUSE_PRIVATE_ENCODING_FUNCS',
+    ];
     const renamed = [...flags, '-DJSONAPI_USE_PQEXPBUFFER', '-include', renames];
     await compiler.library(step, root, 'libpq.a', [
       { files: cFiles(root, libpq).filter((file) => !libpqOmitted.test(file)), flags: renamed },

@@ -11,7 +11,14 @@ export const prefix = '/usr/local/pgsql';
 const absent = {
   header: ['execinfo_h', 'ifaddrs_h', 'sys_epoll_h', 'sys_personality_h', 'sys_prctl_h', 'sys_signalfd_h'],
   func: [
-    ...['backtrace_symbols', 'copy_file_range', 'getauxval', 'getifaddrs', 'posix_fadvise', 'posix_fallocate'],
+    ...[
+      'backtrace_symbols',
+      'copy_file_range',
+      'getauxval',
+      'getifaddrs',
+      'posix_fadvise',
+      'posix_fallocate',
+    ],
     ...['ppoll', 'sync_file_range', 'syncfs'],
   ],
 };
@@ -41,18 +48,27 @@ export const preemptionFlag = '-DInterruptPending=(*posix_interrupt_pending())';
 /** Returns the configured source tree, with the objects of the server and of initdb in it. */
 export function compileServer(compiler) {
   const inputs = [sources.postgres.sha256, compiler.identity, configureArguments, preemptionFlag];
-  return stage({ name: 'postgres', title: 'Compiling PostgreSQL (about 1,100 files)', inputs }, async (step) => {
-    if (!existsSync(join(step.directory, 'src/Makefile.global'))) {
-      await unpack(step, sources.postgres);
-      step.progress = 'configuring';
-      await step.run('./configure', configureArguments, { env: compiler.env });
-    }
-    await compiler.make(step, ['-C', 'src/backend', 'generated-headers']);
-    await compiler.make(step, ['-C', 'src/port', 'libpgport.a', 'libpgport_srv.a']);
-    await compiler.make(step, ['-C', 'src/common', 'libpgcommon.a', 'libpgcommon_srv.a']);
-    // This file defines the variable that the flag replaces.
-    await compiler.make(step, ['-C', 'src/backend/utils/init', 'globals.o']);
-    // The makefile's own link only ends its work. The engine is linked from the objects that it lists.
-    await compiler.make(step, ['-C', 'src/backend', `COPT='${preemptionFlag}'`, 'LDFLAGS_EX_BE=-Wl,--allow-undefined', 'postgres']);
-  });
+  return stage(
+    { name: 'postgres', title: 'Compiling PostgreSQL (about 1,100 files)', inputs },
+    async (step) => {
+      if (!existsSync(join(step.directory, 'src/Makefile.global'))) {
+        await unpack(step, sources.postgres);
+        step.progress = 'configuring';
+        await step.run('./configure', configureArguments, { env: compiler.env });
+      }
+      await compiler.make(step, ['-C', 'src/backend', 'generated-headers']);
+      await compiler.make(step, ['-C', 'src/port', 'libpgport.a', 'libpgport_srv.a']);
+      await compiler.make(step, ['-C', 'src/common', 'libpgcommon.a', 'libpgcommon_srv.a']);
+      // This file defines the variable that the flag replaces.
+      await compiler.make(step, ['-C', 'src/backend/utils/init', 'globals.o']);
+      // The makefile's own link only ends its work. The engine is linked from the objects that it lists.
+      await compiler.make(step, [
+        '-C',
+        'src/backend',
+        `COPT='${preemptionFlag}'`,
+        'LDFLAGS_EX_BE=-Wl,--allow-undefined',
+        'postgres',
+      ]);
+    },
+  );
 }

@@ -81,7 +81,9 @@ export async function fetchSource(source) {
     throw new BuildError(`Cannot download ${source.url}: ${(error.cause ?? error).message}. ${fix}`);
   }
   if (sha256(bytes) !== source.sha256)
-    throw new BuildError(`${source.url} has the SHA-256 ${sha256(bytes)}, not the pinned ${source.sha256}. ${fix}`);
+    throw new BuildError(
+      `${source.url} has the SHA-256 ${sha256(bytes)}, not the pinned ${source.sha256}. ${fix}`,
+    );
   store(source, bytes);
 }
 

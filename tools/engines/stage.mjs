@@ -114,7 +114,9 @@ class Step {
         appendFileSync(this.log, `$ ${command} ${args.join(' ')}\n${output}${errors}`);
         if (code === 0) return resolve(output);
         const end = (errors || output).trimEnd().split('\n').slice(-20).join('\n');
-        reject(new BuildError(`${this.title}: ${basename(command)} failed.\n${end}\nThe full log is ${this.log}`));
+        reject(
+          new BuildError(`${this.title}: ${basename(command)} failed.\n${end}\nThe full log is ${this.log}`),
+        );
       });
     });
   }

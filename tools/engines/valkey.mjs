@@ -52,8 +52,14 @@ function compile(compiler) {
     ]);
     await compiler.library(step, root, 'dependencies.a', [
       { files: cFiles(root, 'deps/lua/src', ['lua.c', 'luac.c', 'print.c']), flags: flags.lua },
-      { files: cFiles(root, 'deps/libvalkey/src', ['tls.c', 'rdma.c', 'sds.c', 'dict.c']), flags: flags.client },
-      { files: [...cFiles(root, 'deps/hdr_histogram'), ...cFiles(root, 'deps/fpconv')], flags: flags.numbers },
+      {
+        files: cFiles(root, 'deps/libvalkey/src', ['tls.c', 'rdma.c', 'sds.c', 'dict.c']),
+        flags: flags.client,
+      },
+      {
+        files: [...cFiles(root, 'deps/hdr_histogram'), ...cFiles(root, 'deps/fpconv')],
+        flags: flags.numbers,
+      },
     ]);
   });
 }
@@ -81,7 +87,9 @@ export const valkey = {
         'hdr-histogram': join(tree, 'deps/hdr_histogram/LICENSE.txt'),
         fpconv: join(tree, 'deps/fpconv/LICENSE.txt'),
       },
-      noticeDirectories: ['src', 'deps/lua/src', 'deps/libvalkey/src', 'deps/fast_float'].map((path) => join(tree, path)),
+      noticeDirectories: ['src', 'deps/lua/src', 'deps/libvalkey/src', 'deps/fast_float'].map((path) =>
+        join(tree, path),
+      ),
     });
     return { directory, tree };
   },

@@ -96,7 +96,8 @@ export class PipeEnd extends OpenFile {
   override events(): number {
     const { input, output } = this;
     let events = 0;
-    if (input !== null) events |= (input.bytes.length > 0 ? Poll.in : 0) | (input.hasWriter ? 0 : Poll.hangUp);
+    if (input !== null)
+      events |= (input.bytes.length > 0 ? Poll.in : 0) | (input.hasWriter ? 0 : Poll.hangUp);
     if (output !== null) {
       const hasRoom = output.bytes.length + atomicBytesMax <= pipeBytesMax;
       events |= (hasRoom ? Poll.out : 0) | (output.hasReader || input !== null ? 0 : Poll.error);

@@ -70,7 +70,12 @@ export function loadEngine(name: EngineName): InstalledEngine {
     throw new UsageError(
       `The ${name} engine in ${dirname(path)} is for detcd ${manifest.detcd}, but this is ${version}. ${fix}`,
     );
-  const engine = { name, version: manifest.version, hash: manifest.hash, directory: join(dirname(path), 'root') };
+  const engine = {
+    name,
+    version: manifest.version,
+    hash: manifest.hash,
+    directory: join(dirname(path), 'root'),
+  };
   loaded.set(name, engine);
   return engine;
 }

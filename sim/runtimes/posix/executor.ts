@@ -157,7 +157,10 @@ export class AsyncifyExecutor implements Executor {
         program: process.image.name,
         text: message,
       }),
-      { details: programFrames(error as Error), evidence: host.machine.cause < 0 ? [] : [host.machine.cause] },
+      {
+        details: programFrames(error as Error),
+        evidence: host.machine.cause < 0 ? [] : [host.machine.cause],
+      },
     );
     kernel.exit(process, Signal.SIGSEGV);
   }
@@ -264,7 +267,8 @@ export class AsyncifyExecutor implements Executor {
     call.mayRestart &&= hasFlag(action.flags, ActionFlag.restart);
     call.maskAfterHandler = thread.maskBeforeSuspend ?? thread.mask;
     thread.maskBeforeSuspend = null;
-    thread.mask |= (action.mask | (hasFlag(action.flags, ActionFlag.noDefer) ? 0 : setOf(signal))) & ~uncatchable;
+    thread.mask |=
+      (action.mask | (hasFlag(action.flags, ActionFlag.noDefer) ? 0 : setOf(signal))) & ~uncatchable;
     process.image.instance.exports.posix_signal(action.handler, signal, action.flags, sender);
   }
 }

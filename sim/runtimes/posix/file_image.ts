@@ -86,7 +86,11 @@ export function imageOfDirectory(directory: string): FileImage {
     if (status.isDirectory()) {
       entries.push([path, directoryEntry]);
       for (const name of readdirSync(contents)) visit(`${path}/${name}`);
-    } else entries.push([path, { isDirectory: false, size: status.size, mode: isProgram(path) ? 0o755 : 0o644, contents }]);
+    } else
+      entries.push([
+        path,
+        { isDirectory: false, size: status.size, mode: isProgram(path) ? 0o755 : 0o644, contents },
+      ]);
   };
   visit('');
   return new FileImage(entries);

@@ -195,7 +195,12 @@ export class Kernel {
     files.access(path, 1);
     const program = this.findProgram(files.realpath(path));
     if (program === null) throw new SystemError('ENOEXEC');
-    const image = { instance: program.acquire(this.executor), name: posix.basename(path), users: 1, active: null };
+    const image = {
+      instance: program.acquire(this.executor),
+      name: posix.basename(path),
+      users: 1,
+      active: null,
+    };
     this.images.add(image);
     return image;
   }
@@ -216,7 +221,9 @@ export class Kernel {
       memory.setInts(at + 4 * index, next);
       next += memory.setText(next, text);
     }
-    return this.startThread(new Thread(process, stack, () => exports.posix_start(at, at + 4 * (args.length + 1))));
+    return this.startThread(
+      new Thread(process, stack, () => exports.posix_start(at, at + 4 * (args.length + 1))),
+    );
   }
 
   /** Adds a thread to its process, and schedules its first turn. */
@@ -238,7 +245,10 @@ export class Kernel {
     child.signals = process.signals.fork();
     const stacks = process.threads.map(({ stack }) => stack);
     const stack = memory.fork(thread.stack);
-    child.mappings = [stack, ...process.mappings.filter((each) => !stacks.includes(each)).map((each) => memory.fork(each))];
+    child.mappings = [
+      stack,
+      ...process.mappings.filter((each) => !stacks.includes(each)).map((each) => memory.fork(each)),
+    ];
     const copy = new Thread(child, stack, thread.enter);
     copy.mask = thread.mask;
     copy.frames = thread.frames;

@@ -85,7 +85,12 @@ function load(engine: Engine): LoadedEngine {
 }
 
 /** Mounts an engine and an image for a host, and returns a kernel without processes. */
-export function bootKernel(host: ProcessHost, engine: Engine, image?: FileImage, observer: PosixObserver = {}): Kernel {
+export function bootKernel(
+  host: ProcessHost,
+  engine: Engine,
+  image?: FileImage,
+  observer: PosixObserver = {},
+): Kernel {
   const { files, findProgram } = load(engine);
   const all = image?.over(files) ?? files;
   host.files.mount(all);
@@ -138,7 +143,8 @@ export class PosixProcess implements Process {
   /** Starts a further program on the machine. `onExit` gets its exit code and all its output. */
   spawn(command: Command, onExit: (code: number, output: string) => void): void {
     let output = '';
-    startCommand(this.kernel, command, (line) => (output += `${line}\n`)).onExit = (code) => onExit(code, output);
+    startCommand(this.kernel, command, (line) => (output += `${line}\n`)).onExit = (code) =>
+      onExit(code, output);
   }
 
   /** Passes the stop signal to the first process. */

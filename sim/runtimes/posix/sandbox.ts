@@ -58,7 +58,10 @@ export class BlockingConnection {
   /** Sends all the bytes, unless the connection fails. */
   write(bytes: Uint8Array): void {
     const { socket } = this;
-    for (let rest = bytes; rest.length > 0 && this.wait(() => !socket.isEstablished || socket.writableBytes > 0); ) {
+    for (
+      let rest = bytes;
+      rest.length > 0 && this.wait(() => !socket.isEstablished || socket.writableBytes > 0);
+    ) {
       const count = socket.write(rest);
       if (typeof count === 'string') this.error = count;
       else rest = rest.subarray(count);

@@ -56,7 +56,9 @@ export class Signals {
 
   ignores(signal: number): boolean {
     const { handler } = this.actionOf(signal);
-    return handler === Disposition.default ? ignoredByDefault.includes(signal) : handler === Disposition.ignore;
+    return handler === Disposition.default
+      ? ignoredByDefault.includes(signal)
+      : handler === Disposition.ignore;
   }
 
   /** Discards the pending signals of a set that are ignored. They were kept because they were blocked. */

@@ -4,7 +4,12 @@
  */
 import type { SocketAddress } from '../../world/ports.ts';
 import type { TcpListener } from '../../world/tcp.ts';
-import { defaultKeepAlive, type TcpErrorCode, tcpBufferBytes, type TcpSocket } from '../../world/tcp_socket.ts';
+import {
+  defaultKeepAlive,
+  type TcpErrorCode,
+  tcpBufferBytes,
+  type TcpSocket,
+} from '../../world/tcp_socket.ts';
 import { Errno, hasFlag, OpenFlag, Poll } from './abi.ts';
 import { endOfFile, OpenFile } from './descriptors.ts';
 import type { Kernel } from './kernel.ts';
@@ -122,7 +127,8 @@ export class Socket extends OpenFile {
       return this.error === null || connection.hasPeerEnded ? endOfFile : -this.takeErrno();
     }
     const bytes = this.peeked.subarray(0, bytesMax);
-    if (!peeks) this.peeked = bytes.length === this.peeked.length ? endOfFile : this.peeked.subarray(bytesMax);
+    if (!peeks)
+      this.peeked = bytes.length === this.peeked.length ? endOfFile : this.peeked.subarray(bytesMax);
     return bytes;
   }
 

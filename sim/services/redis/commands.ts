@@ -4,7 +4,14 @@
  */
 import { fromBytes } from '../../../core/base/bytes.ts';
 import { abridge } from '../../explain/action.ts';
-import { describeCommand, describeResp, isRespError, readResp, type RespFrame, RespPairing } from '../../explain/resp.ts';
+import {
+  describeCommand,
+  describeResp,
+  isRespError,
+  readResp,
+  type RespFrame,
+  RespPairing,
+} from '../../explain/resp.ts';
 import type { ProcessHost } from '../../run/process.ts';
 import type { RecordedCall } from '../../run/recorder.ts';
 import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
@@ -86,6 +93,7 @@ export class CommandTap implements ConnectionTap {
     const text = trace.string(JSON.stringify({ description }));
     world.counts.operations[status]++;
     trace.add(Kind.return, machine.number, event, trace.arg(event, 0), statusNames.indexOf(status), 0, text);
-    if (call !== undefined) world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
+    if (call !== undefined)
+      world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
   }
 }

@@ -20,7 +20,14 @@ import { type PosixObserver, PosixRuntime } from '../../runtimes/posix/posix.ts'
 import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';
 import { CommandTap } from './commands.ts';
-import { dataDirectory, type RedisSettings, sentinelConfig, sentinelPort, serverConfig, serverPort } from './config.ts';
+import {
+  dataDirectory,
+  type RedisSettings,
+  sentinelConfig,
+  sentinelPort,
+  serverConfig,
+  serverPort,
+} from './config.ts';
 
 /** A server or a Sentinel, through all its starts. */
 export interface Instance {
@@ -70,7 +77,8 @@ export class Deployment {
     // In processes(), a standalone server may be given several machines. Each is then a primary of its own.
     const servers = settings.sentinels === 0 ? members : members.slice(0, 1 + settings.replicas);
     const sentinels = members.slice(0, settings.sentinels);
-    const primaryOf = (machine: number) => (this.hasReplicas && machine !== servers[0] ? servers[0] : undefined);
+    const primaryOf = (machine: number) =>
+      this.hasReplicas && machine !== servers[0] ? servers[0] : undefined;
     this.servers = this.install('server', servers, sentinels.length > 0, (machine) =>
       serverConfig(settings, primaryOf(machine)),
     );
@@ -82,7 +90,9 @@ export class Deployment {
 
   /** The running primary that was promoted last. */
   get primary(): Instance | undefined {
-    return this.servers.filter((each) => isServing(each) && each.isPrimary).sort((a, b) => b.epoch - a.epoch)[0];
+    return this.servers
+      .filter((each) => isServing(each) && each.isPrimary)
+      .sort((a, b) => b.epoch - a.epoch)[0];
   }
 
   /** Whether the boot phase is over. */
@@ -132,16 +142,14 @@ export class Deployment {
       return machine.install(runtime, { restart: 'always', process: kind });
     };
     const spawned = isNamed ? machines.map(spawnOn) : context.spawn(runtime, { restart: 'always' });
-    const instances = spawned.map(
-      (each): Instance => ({
-        spawned: each,
-        hasStarted: false,
-        isPrimary: false,
-        hasSynchronized: false,
-        epoch: 0,
-        warnings: [],
-      }),
-    );
+    const instances = spawned.map((each): Instance => ({
+      spawned: each,
+      hasStarted: false,
+      isPrimary: false,
+      hasSynchronized: false,
+      epoch: 0,
+      warnings: [],
+    }));
     for (const machine of machines) this.traceClients(machine, kind === 'server' ? serverPort : sentinelPort);
     return instances;
   }
@@ -172,7 +180,8 @@ export class Deployment {
         if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
         if (startedLine.test(text)) instance.hasStarted = true;
         if (synchronizedLine.test(text)) instance.hasSynchronized = true;
-        if (instance.hasStarted && (role === 'M' || role === 'S')) this.updateRole(host, instance, role, text);
+        if (instance.hasStarted && (role === 'M' || role === 'S'))
+          this.updateRole(host, instance, role, text);
         host.log(text, { level: level === '#' ? 'warning' : 'info' });
       },
       onExit() {
@@ -189,8 +198,14 @@ export class Deployment {
     if (text.startsWith('PRIMARY MODE enabled')) instance.epoch = ++this.promotions;
     const address = followsLine.exec(text)?.[1];
     const followed = this.servers.find(({ spawned }) => addressOf(spawned.number) === address);
-    const leader = instance.isPrimary ? instance.spawned.number : (followed?.spawned.number ?? host.status.leader);
+    const leader = instance.isPrimary
+      ? instance.spawned.number
+      : (followed?.spawned.number ?? host.status.leader);
     if (followed !== undefined) instance.epoch = followed.epoch;
-    host.setStatus({ role: instance.isPrimary ? 'leader' : 'follower', epoch: instance.epoch, leader: leader ?? 0 });
+    host.setStatus({
+      role: instance.isPrimary ? 'leader' : 'follower',
+      epoch: instance.epoch,
+      leader: leader ?? 0,
+    });
   }
 }

@@ -43,7 +43,13 @@ function setAlarm(kernel: Kernel, process: KernelProcess, dueNs: number, interva
   });
 }
 
-function setitimer(kernel: Kernel, which: number, delayNs: number, intervalNs: number, oldAt: number): number {
+function setitimer(
+  kernel: Kernel,
+  which: number,
+  delayNs: number,
+  intervalNs: number,
+  oldAt: number,
+): number {
   const { process, memory, scheduler } = kernel;
   if (which !== realTimer) failUnsupported(kernel, 'a timer of CPU time');
   const { alarm } = process;

@@ -75,7 +75,14 @@ function storeStatus({ memory }: Kernel, at: number, status: FileStatus): number
 
 function storeStreamStatus({ memory }: Kernel, at: number, file: OpenFile): number {
   memory.bytes.fill(0, at, at + statBytes);
-  memory.setInts(at, 2, (typeNumbers[file instanceof Socket ? 'socket' : 'pipe'] << 12) | 0o600, 1, userId, userId);
+  memory.setInts(
+    at,
+    2,
+    (typeNumbers[file instanceof Socket ? 'socket' : 'pipe'] << 12) | 0o600,
+    1,
+    userId,
+    userId,
+  );
   memory.setInts(at + 32, blockBytes);
   return 0;
 }
@@ -99,7 +106,7 @@ function getdents64(kernel: Kernel, fd: number, start: number, size: number): nu
       ...directory.files.readdir(directory.descriptor),
     ];
   let at = start;
-  for (let entry; (entry = directory.entries[directory.offset]) !== undefined; ) {
+  for (let entry; (entry = directory.entries[directory.offset]) !== undefined;) {
     const length = Math.ceil((nameOffset + Buffer.byteLength(entry.name) + 1) / 8) * 8;
     if (at + length > start + size) break;
     directory.offset++;
@@ -124,7 +131,9 @@ function setTimes(kernel: Kernel, directory: number, path: number, times: number
     const at = times + 16 * index;
     const ns = times === 0 ? SpecialTime.now : memory.int(at + 8);
     if (ns === SpecialTime.omit) return [];
-    return [[name, ns === SpecialTime.now ? host.wallNs() : BigInt(memory.long(at)) * 1_000_000_000n + BigInt(ns)]];
+    return [
+      [name, ns === SpecialTime.now ? host.wallNs() : BigInt(memory.long(at)) * 1_000_000_000n + BigInt(ns)],
+    ];
   });
   host.files.setAttributes(file, Object.fromEntries(entries) as object, !hasFlag(flags, AtFlag.noFollow));
 }
@@ -160,7 +169,11 @@ export const fileCalls = {
   lstat64: (kernel: Kernel, path: number, at: number) =>
     storeStatus(kernel, at, kernel.host.files.stat(pathAt(kernel, path), false)),
   newfstatat: (kernel: Kernel, directory: number, path: number, at: number, flags: number) =>
-    storeStatus(kernel, at, kernel.host.files.stat(pathAt(kernel, path, directory), !hasFlag(flags, AtFlag.noFollow))),
+    storeStatus(
+      kernel,
+      at,
+      kernel.host.files.stat(pathAt(kernel, path, directory), !hasFlag(flags, AtFlag.noFollow)),
+    ),
   fstat64(kernel: Kernel, fd: number, at: number) {
     const file = kernel.process.descriptors.get(fd);
     if (file instanceof DiskFile) return storeStatus(kernel, at, file.files.stat(file.descriptor));
@@ -168,7 +181,8 @@ export const fileCalls = {
   },
   statfs64: (kernel: Kernel, path: number, _size: number, at: number) =>
     storeFilesystemStatus(kernel, pathAt(kernel, path), at),
-  fstatfs64: (kernel: Kernel, _fd: number, _size: number, at: number) => storeFilesystemStatus(kernel, '/', at),
+  fstatfs64: (kernel: Kernel, _fd: number, _size: number, at: number) =>
+    storeFilesystemStatus(kernel, '/', at),
   faccessat: action((kernel, directory: number, path: number, mode: number) =>
     kernel.host.files.access(pathAt(kernel, path, directory), mode),
   ),
@@ -180,7 +194,9 @@ export const fileCalls = {
   ),
   rmdir: action((kernel, path: number) => kernel.host.files.rmdir(pathAt(kernel, path))),
   unlinkat: action((kernel, directory: number, path: number, flags: number) =>
-    kernel.host.files[hasFlag(flags, AtFlag.removeDirectory) ? 'rmdir' : 'unlink'](pathAt(kernel, path, directory)),
+    kernel.host.files[hasFlag(flags, AtFlag.removeDirectory) ? 'rmdir' : 'unlink'](
+      pathAt(kernel, path, directory),
+    ),
   ),
   renameat: action((kernel, fromDirectory: number, from: number, toDirectory: number, to: number) =>
     kernel.host.files.rename(pathAt(kernel, from, fromDirectory), pathAt(kernel, to, toDirectory)),

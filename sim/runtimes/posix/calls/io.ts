@@ -44,7 +44,12 @@ function scatter(memory: Memory, buffers: readonly Block[], bytes: Uint8Array): 
 // --- Pipes, sockets and logs
 
 /** Waits until a file has an event. Returns 0, or the result of a call that could not wait for it. */
-export function* awaitEvent(kernel: Kernel, file: OpenFile, direction: 'read' | 'write', flags = 0): Blocking {
+export function* awaitEvent(
+  kernel: Kernel,
+  file: OpenFile,
+  direction: 'read' | 'write',
+  flags = 0,
+): Blocking {
   if (hasFlag(file.flags, OpenFlag.nonBlocking) || hasFlag(flags, MessageFlag.dontWait)) return -Errno.EAGAIN;
   const event = direction === 'read' ? Poll.in : Poll.out;
   const deadlineNs = kernel.scheduler.deadlineAfter(file.timeoutsNs[direction]);
@@ -95,7 +100,11 @@ function* readFile(kernel: Kernel, file: DiskFile, buffers: readonly Block[], of
 
 function* writeFile(kernel: Kernel, file: DiskFile, buffers: readonly Block[], offset: number): Blocking {
   const { files, descriptor, flags } = file;
-  const start = hasFlag(flags, OpenFlag.append) ? files.stat(descriptor).size : offset < 0 ? file.offset : offset;
+  const start = hasFlag(flags, OpenFlag.append)
+    ? files.stat(descriptor).size
+    : offset < 0
+      ? file.offset
+      : offset;
   const count = files.write(descriptor, gather(kernel.memory, buffers), start);
   if (offset < 0) file.offset = start + count;
   const error = hasFlag(flags, OpenFlag.sync) ? yield* syncFile(kernel, file) : 0;
@@ -191,7 +200,12 @@ export function addPair(kernel: Kernel, result: number, files: readonly OpenFile
 function pipe2(kernel: Kernel, result: number, flags: number): number {
   const buffer = new PipeBuffer();
   const status = flags & OpenFlag.nonBlocking;
-  return addPair(kernel, result, [new PipeEnd(buffer, null, status), new PipeEnd(null, buffer, status)], flags);
+  return addPair(
+    kernel,
+    result,
+    [new PipeEnd(buffer, null, status), new PipeEnd(null, buffer, status)],
+    flags,
+  );
 }
 
 /** `rest` points to the variadic argument. */
@@ -203,7 +217,11 @@ function fcntl64(kernel: Kernel, fd: number, command: number, rest: number): num
     case FileControl.dup:
     case FileControl.dupCloseOnExec:
       if (argument < 0 || argument >= descriptorLimit) return -Errno.EINVAL;
-      return kernel.addDescriptor(() => file, command === FileControl.dup ? 0 : OpenFlag.closeOnExec, argument);
+      return kernel.addDescriptor(
+        () => file,
+        command === FileControl.dup ? 0 : OpenFlag.closeOnExec,
+        argument,
+      );
     case FileControl.getFd:
       return Number(descriptors.closesOnExec(fd));
     case FileControl.setFd:
@@ -223,7 +241,8 @@ function ioctl({ process, memory }: Kernel, fd: number, request: number, rest: n
   const file = process.descriptors.get(fd);
   const argument = memory.int(rest);
   if (request === IoControl.setNonBlocking)
-    file.flags = (file.flags & ~OpenFlag.nonBlocking) | (memory.int(argument) === 0 ? 0 : OpenFlag.nonBlocking);
+    file.flags =
+      (file.flags & ~OpenFlag.nonBlocking) | (memory.int(argument) === 0 ? 0 : OpenFlag.nonBlocking);
   else if (request === IoControl.readableBytes && !(file instanceof DiskFile)) {
     const bytes = file.read(2 ** 30, true);
     memory.setInts(argument, typeof bytes === 'number' ? 0 : bytes.length);

@@ -15,11 +15,15 @@ export function allocate(kernel: Kernel, size: number, isShared = false): Region
   const region = kernel.memory.allocate(size >>> 0, isShared);
   if (region !== null) return region;
   kernel.host.world.warn(
-    msg('posix/out-of-memory', '{program} on {machine} is out of memory: all its processes share {mebibytes} MiB', {
-      machine: kernel.host.name,
-      program: kernel.process.image.name,
-      mebibytes: memoryBytesMax / 2 ** 20,
-    }),
+    msg(
+      'posix/out-of-memory',
+      '{program} on {machine} is out of memory: all its processes share {mebibytes} MiB',
+      {
+        machine: kernel.host.name,
+        program: kernel.process.image.name,
+        mebibytes: memoryBytesMax / 2 ** 20,
+      },
+    ),
   );
   throw new SystemError('ENOMEM');
 }

@@ -57,7 +57,13 @@ function addressAt(kernel: Kernel, { family }: Socket, at: number): SocketAddres
 }
 
 /** Stores a `struct sockaddr` and its size, if `at` is not null. A Unix socket without a path has only a family. */
-function storeAddress({ memory }: Kernel, { family }: Socket, address: SocketAddress, at: number, size: number) {
+function storeAddress(
+  { memory }: Kernel,
+  { family }: Socket,
+  address: SocketAddress,
+  at: number,
+  size: number,
+) {
   if (at === 0) return 0;
   const { port } = address;
   const rest =
@@ -74,7 +80,9 @@ function* resolve(kernel: Kernel, nameAt: number, at: number, countMax: number):
   const { host, memory } = kernel;
   const name = memory.text(nameAt);
   const { delayNs, result } =
-    name === 'localhost' ? { delayNs: 0, result: [loopback] } : host.world.resolver.lookUp(host.machine.number, name);
+    name === 'localhost'
+      ? { delayNs: 0, result: [loopback] }
+      : host.world.resolver.lookUp(host.machine.number, name);
   if (delayNs > 0) yield { delayNs };
   if (typeof result === 'string') return result === 'EAI_AGAIN' ? -Errno.EAGAIN : -Errno.ENOENT;
   const addresses = result.slice(0, countMax);
@@ -192,7 +200,14 @@ function setsockopt(kernel: Kernel, fd: number, level: number, name: number, at:
   return 0;
 }
 
-function getsockopt(kernel: Kernel, fd: number, level: number, name: number, at: number, size: number): number {
+function getsockopt(
+  kernel: Kernel,
+  fd: number,
+  level: number,
+  name: number,
+  at: number,
+  size: number,
+): number {
   const socket = socketOf(kernel, fd);
   const key = optionKey(level, name);
   kernel.memory.setInts(at, key === SocketOption.error ? socket.takeErrno() : (socket.options.get(key) ?? 0));
