@@ -45,6 +45,7 @@ it.each<[name: string, seeds: number, twinSeeds: number]>([
   ['libraries/kill-in-write', 50, 50],
   ['libraries/kill-in-async-write', 50, 50],
   ['libraries/half-open', 50, 50],
+  ['libraries/redlock', 50, 50],
   ['libraries/atomic-rename', 50, 50],
   ['libraries/lost-ack', 50, 50],
   ['libraries/keep-alive', 200, 50],
