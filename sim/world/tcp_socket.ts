@@ -88,6 +88,8 @@ export class TcpSocket {
   readonly remote: SocketAddress;
   /** Whether the socket came from a listener. */
   isAccepted = false;
+  /** Whether the end of the peer's stream has arrived. Unread bytes may precede it. */
+  hasPeerEnded = false;
   /** @internal */
   path: TcpPath = { isBlackholed: false };
   /**
@@ -124,7 +126,6 @@ export class TcpSocket {
   private receivedCount = 0;
   private readonly outOfOrder = new Map<number, TcpSegment>();
   private unread: Uint8Array[] = [];
-  private hasPeerEnded = false;
   /** The trace event of a reset that overtook data, and that takes effect after that data. */
   private earlyReset: number | null = null;
 
@@ -161,6 +162,15 @@ export class TcpSocket {
   /** The number of bytes that `write` would accept now. */
   get writableBytes(): number {
     return this.state === 'established' && !this.isShutDown ? tcpBufferBytes - this.bufferedBytes : 0;
+  }
+
+  /** Whether poll(2) reports the established socket as writable. If not, the watcher is called once it is. */
+  pollWritable(): boolean {
+    if (3 * this.writableBytes >= tcpBufferBytes) return true;
+    if (this.isBlocked) return false;
+    this.isBlocked = true;
+    this.probeWindow();
+    return false;
   }
 
   /**

@@ -7,7 +7,9 @@ const isUnder = (source: Source, ...prefixes: string[]): boolean =>
   prefixes.some((prefix) => source.path.startsWith(prefix));
 const nodeOnly = [
   'core/serve/',
+  'sim/runtimes/go/',
   'sim/runtimes/node/',
+  'sim/runtimes/posix/',
   'sim/services/etcd/gateway/',
   'sim/services/postgres/',
   'sim/services/redis/',
