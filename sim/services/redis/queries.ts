@@ -51,7 +51,7 @@ export function stateOf(name: string, deployment: Deployment, password: string |
         throw new UsageError(`${api}: "${machine}" is not one of ${names.join(', ')}.`);
       const server = machine === undefined ? deployment.primary : servers[names.indexOf(machine)];
       if (server === undefined || !isServing(server)) throw new Error(`${api}: ${machine ?? 'the primary'} is down`);
-      const connection = new BlockingConnection(world, server.spawned.number, serverPort);
+      const connection = new BlockingConnection(world, server.spawned.machine, serverPort);
       try {
         if (password !== undefined) send(api, connection, ['AUTH', password]);
         return send(api, connection, words);
