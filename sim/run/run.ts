@@ -258,7 +258,7 @@ export class Run {
     return this.machines.map(({ disk }) => disk);
   }
 
-  private get machines(): VirtualMachine[] {
+  get machines(): VirtualMachine[] {
     return this.world.endpoints.filter((endpoint) => endpoint instanceof VirtualMachine);
   }
 
@@ -456,6 +456,7 @@ export class Run {
   private check(): RunInfo {
     const { services, state, world } = this;
     const { scenario } = this.request;
+    world.end(services.flatMap(({ service, machines }) => (service.collapsed === true ? machines : [])));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
     if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)

@@ -205,6 +205,11 @@ export class World implements Topology {
   faultsEndNs = Infinity;
   /** When all faults were healed. Infinity until then. */
   healedNs = Infinity;
+  /**
+   * Whether the run has reached its checks. See `end`.
+   * @internal
+   */
+  isOver = false;
   private readonly observers: (() => void)[] = [];
   private readonly bootRandom: RandomStream;
   private isNemesisStopped = false;
@@ -279,6 +284,17 @@ export class World implements Topology {
       scheduler.nowNs = untilNs;
       trace.nowNs = untilNs;
     }
+  }
+
+  /**
+   * Ends the run. A check may still query a server, which takes events and time. So that the check sees one
+   * instant of the run, only the `servers` handle events from now on, and no observer is called.
+   * @internal
+   */
+  end(servers: readonly number[]): void {
+    this.isOver = true;
+    this.observers.length = 0;
+    for (const { id } of this.lanes) if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
   }
 
   /** Calls `observer` after every event. */
