@@ -24,42 +24,7 @@ interface WasmApi {
 
 export const wasm = Reflect.get(globalThis, 'WebAssembly') as WasmApi;
 
-/** WASI's error numbers. */
-export const Errno = {
-  EACCES: 2,
-  EADDRINUSE: 3,
-  EADDRNOTAVAIL: 4,
-  EAGAIN: 6,
-  EBADF: 8,
-  EBUSY: 10,
-  ECONNREFUSED: 14,
-  ECONNRESET: 15,
-  EEXIST: 20,
-  EFBIG: 22,
-  EHOSTUNREACH: 23,
-  EINPROGRESS: 26,
-  EINVAL: 28,
-  EIO: 29,
-  EISDIR: 31,
-  ELOOP: 32,
-  EMFILE: 33,
-  ENAMETOOLONG: 37,
-  ENETUNREACH: 40,
-  ENODEV: 43,
-  ENOENT: 44,
-  ENOSPC: 51,
-  ENOSYS: 52,
-  ENOTCONN: 53,
-  ENOTDIR: 54,
-  ENOTEMPTY: 55,
-  ENOTSOCK: 57,
-  EPERM: 63,
-  EPIPE: 64,
-  EROFS: 69,
-  ESPIPE: 70,
-  ESRCH: 71,
-  ETIMEDOUT: 73,
-} as const;
+export { WasiErrno as Errno } from '../wasi_errno.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
