@@ -294,7 +294,8 @@ export class World implements Topology {
   end(servers: readonly number[]): void {
     this.isOver = true;
     this.observers.length = 0;
-    for (const { id } of this.lanes) if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
+    for (const { id } of this.lanes)
+      if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
   }
 
   /** Calls `observer` after every event. */

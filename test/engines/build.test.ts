@@ -23,7 +23,11 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
     [['--source', 'other.tar.gz'], 'matches no pinned release'],
     [['postgres'], 'em-config, embuilder, tar, make, perl, bison, flex'],
   ])('explains the problem with %j', (args, problem) => {
-    const { status, stderr } = node(project({ 'other.tar.gz': 'x' }), join(root, 'tools/engines/main.mjs'), ...args);
+    const { status, stderr } = node(
+      project({ 'other.tar.gz': 'x' }),
+      join(root, 'tools/engines/main.mjs'),
+      ...args,
+    );
     expect([status, stderr]).toEqual([2, expect.stringContaining(problem)]);
     expect(stderr).not.toMatch(/^\s+at /m);
   });
@@ -39,11 +43,15 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
 
 it("the engines' packages have detcd's version", () => {
   for (const name of ['postgres', 'valkey'])
-    expect(JSON.parse(readFileSync(join(root, 'engines', name, 'package.json'), 'utf8'))).toMatchObject({ version });
+    expect(JSON.parse(readFileSync(join(root, 'engines', name, 'package.json'), 'utf8'))).toMatchObject({
+      version,
+    });
 });
 
 it('a missing or outdated engine is a usage error that gives the command', () => {
-  const folder = project({ 's.mjs': "import { redis } from 'detcd'; export default { machines: { cache: redis() } };" });
+  const folder = project({
+    's.mjs': "import { redis } from 'detcd'; export default { machines: { cache: redis() } };",
+  });
   const run = () => node(folder, join(root, 'bin/detcd.mjs'), 'run', './s.mjs');
   expect(run()).toMatchObject({ status: 2, stderr: expect.stringContaining('npm run engines -- valkey') });
   mkdirSync(join(folder, 'node_modules/@detcd/valkey'), { recursive: true });

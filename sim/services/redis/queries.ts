@@ -50,7 +50,8 @@ export function stateOf(name: string, deployment: Deployment, password: string |
       if (machine !== undefined && !names.includes(machine))
         throw new UsageError(`${api}: "${machine}" is not one of ${names.join(', ')}.`);
       const server = machine === undefined ? deployment.primary : servers[names.indexOf(machine)];
-      if (server === undefined || !isServing(server)) throw new Error(`${api}: ${machine ?? 'the primary'} is down`);
+      if (server === undefined || !isServing(server))
+        throw new Error(`${api}: ${machine ?? 'the primary'} is down`);
       const connection = new BlockingConnection(world, server.spawned.machine, serverPort);
       try {
         if (password !== undefined) send(api, connection, ['AUTH', password]);
@@ -78,5 +79,7 @@ function decode(api: string, value: RespValue): RedisReply {
   if (isRespList(value)) return value.map((each) => decode(api, each));
   if (!isRespError(value)) return typeof value === 'string' ? toText(value as ByteString) : value;
   const message = `${api}: ${toText(value.error as ByteString)}`;
-  throw /^ERR (?:unknown|wrong number|syntax)/.test(value.error) ? new UsageError(message) : new Error(message);
+  throw /^ERR (?:unknown|wrong number|syntax)/.test(value.error)
+    ? new UsageError(message)
+    : new Error(message);
 }

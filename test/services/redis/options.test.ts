@@ -2,11 +2,21 @@
 import { expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
 import { describeCommand, readResp, RespPairing, type RespFrame } from '../../../sim/explain/resp.ts';
-import { type RedisOptions, sentinelConfig, serverConfig, settingsOf } from '../../../sim/services/redis/config.ts';
+import {
+  type RedisOptions,
+  sentinelConfig,
+  serverConfig,
+  settingsOf,
+} from '../../../sim/services/redis/config.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
 
 it('has a machine for each server, and further ones only for further Sentinels', () => {
-  const sizes = [{}, { replicas: 2, sentinels: 3 }, { replicas: 1, sentinels: 3 }, { replicas: 3, sentinels: 1 }];
+  const sizes = [
+    {},
+    { replicas: 2, sentinels: 3 },
+    { replicas: 1, sentinels: 3 },
+    { replicas: 3, sentinels: 1 },
+  ];
   expect(sizes.map((options) => redis(options).members)).toEqual([1, 3, 3, 4]);
 });
 

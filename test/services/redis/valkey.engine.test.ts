@@ -19,7 +19,9 @@ function connect(host, port = 6379) {
   };
 }
 `;
-const programOf = (body: string) => ({ 'app.cjs': `${client}(async () => {\n${body}\n})().catch(() => {});` });
+const programOf = (body: string) => ({
+  'app.cjs': `${client}(async () => {\n${body}\n})().catch(() => {});`,
+});
 const cacheOf = ({ services }: RunState): RedisState => services['cache'] as RedisState;
 
 /** Runs a program next to the service, and returns the run with what `read` returned in its check. */
@@ -41,7 +43,11 @@ function simulate<Result>(
     }),
     { seed },
   );
-  return { ...run, result, said: run.logs.filter(({ machine }) => machine === 'app').map(({ text }) => text) };
+  return {
+    ...run,
+    result,
+    said: run.logs.filter(({ machine }) => machine === 'app').map(({ text }) => text),
+  };
 }
 
 describe.runIf(canUseEngine('valkey'))('redis()', () => {
@@ -58,8 +64,13 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
       command(['MGET', 'n', 'short']),
       command(['APPEND', 'ü', 'é']),
     ]);
-    expect([violations, said, result]).toEqual([[], [':7', '-ERR', '*-1 2', '$-1'], ['cache', ['7', null], 2]]);
-    const texts = (kind: 'invoke' | 'return') => [...eventsOfKind(trace, kind)].map((event) => trace.text(event, 3));
+    expect([violations, said, result]).toEqual([
+      [],
+      [':7', '-ERR', '*-1 2', '$-1'],
+      ['cache', ['7', null], 2],
+    ]);
+    const texts = (kind: 'invoke' | 'return') =>
+      [...eventsOfKind(trace, kind)].map((event) => trace.text(event, 3));
     expect(texts('invoke')).toHaveLength(5);
     expect([texts('invoke')[2], texts('return')[2]]).toEqual([
       '{"kind":"other","description":"SET short x PX 500"}',
@@ -123,7 +134,11 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     const { said, result, lines, violations } = simulate(
       { replicas: 2, sentinels: 3 },
       body,
-      ({ primary, command }) => [primary, command(['GET', 'k']), (command(['ROLE'], { machine: 'cache-1' }) as string[])[0]],
+      ({ primary, command }) => [
+        primary,
+        command(['GET', 'k']),
+        (command(['ROLE'], { machine: 'cache-1' }) as string[])[0],
+      ],
       {
         durationMs: 17_000,
         *nemesis(nemesis) {
@@ -153,17 +168,23 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     for (const seed of ['1', '2', '3', '4']) {
       const { info, trace } = runScenario({ scenario, seed });
       expect(info.verdict.violations).toEqual([]);
-      expect(runScenario({ scenario, seed, faultSchedule: info.faultSchedule }).trace.digest).toEqual(trace.digest);
+      expect(runScenario({ scenario, seed, faultSchedule: info.faultSchedule }).trace.digest).toEqual(
+        trace.digest,
+      );
     }
   });
 
   it('runs next to a program on each machine', () => {
     const values: unknown[] = [];
-    const { logs } = simulated(programOf(`await sleep(500); console.log('got', await connect('localhost')('INCR', 'n'));`), (program) => ({
-      machines: { app: processes({ cache: redis(), api: program('app.cjs') }, { count: 2 }) },
-      durationMs: 1000,
-      check: ({ services }) => void values.push((services['app'] as { cache: RedisState }).cache.command(['GET', 'n'])),
-    }));
+    const { logs } = simulated(
+      programOf(`await sleep(500); console.log('got', await connect('localhost')('INCR', 'n'));`),
+      (program) => ({
+        machines: { app: processes({ cache: redis(), api: program('app.cjs') }, { count: 2 }) },
+        durationMs: 1000,
+        check: ({ services }) =>
+          void values.push((services['app'] as { cache: RedisState }).cache.command(['GET', 'n'])),
+      }),
+    );
     expect(logs.filter(({ text }) => text === 'got :1')).toHaveLength(2);
     expect(values).toEqual(['1']);
   });
@@ -178,7 +199,11 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
       check: ({ logs }) => none(logs('missed')),
     }));
     const { explanation } = explain({ scenario, faultSchedule: [] });
-    expect(outline(explanation)).toEqual(['app > cache delivered: GET k => (nil)', 'app: missed $-1', 'violation']);
+    expect(outline(explanation)).toEqual([
+      'app > cache delivered: GET k => (nil)',
+      'app: missed $-1',
+      'violation',
+    ]);
     const { source } = explanation.steps[0] ?? {};
     expect(source?.lines[source.line - source.firstLine]).toContain('socket.write');
   });
