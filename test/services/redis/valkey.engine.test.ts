@@ -168,8 +168,8 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     for (const seed of ['1', '2', '3', '4']) {
       const { info, trace } = runScenario({ scenario, seed });
       expect(info.verdict.violations).toEqual([]);
-      expect(runScenario({ scenario, seed, faultSchedule: info.faultSchedule }).trace.digest).toEqual(
-        trace.digest,
+      expect(runScenario({ scenario, seed, faultSchedule: info.faultSchedule }).trace.digestText).toEqual(
+        trace.digestText,
       );
     }
   });
