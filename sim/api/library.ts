@@ -48,7 +48,9 @@ export type { PostgresState, QueryOptions } from '../services/postgres/queries.t
 export type { PostgresSettings } from '../services/postgres/server.ts';
 export { postgres, type PostgresOptions } from '../services/postgres/service.ts';
 export type { InlineSql, SetupStep } from '../services/postgres/setup.ts';
-export { redis, type RedisOptions } from '../services/redis/service.ts';
+export type { RedisDirectives, RedisOptions } from '../services/redis/config.ts';
+export type { RedisCommandOptions, RedisReply, RedisState } from '../services/redis/queries.ts';
+export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './pure/index.ts';
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';

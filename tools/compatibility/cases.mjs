@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { etcd, httpStub, node, postgres, redis } from 'detcd';
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
-const redisServer = () => ({ redis: redis({ members: 1 }) });
+const redisServer = () => ({ redis: redis() });
 const query = {
   method: 'POST',
   headers: { 'content-type': 'application/json' },

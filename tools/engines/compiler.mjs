@@ -3,12 +3,25 @@
 // `configure` scripts and makefiles get the compiler as a shell script, `wasm-cc`, on their PATH. So the flags
 // that they record in a program contain no path of the machine that built it.
 import { execFileSync } from 'node:child_process';
-import { accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
 import { BuildError, stage } from './stage.mjs';
 
 const emscriptenVersion = '4.0.9';
+const emscriptenHint = `To install it:
+  micromamba create -p ~/emscripten -c conda-forge emscripten=${emscriptenVersion}
+  export PATH="$PATH:$HOME/emscripten/bin"`;
 
 /** Warnings in third-party code are of no use here. */
 const flags = [...targetFlags, '-w'];
@@ -33,9 +46,10 @@ function isExecutable(path) {
 export function requireTools(names) {
   const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
   if (missing.length === 0) return;
-  throw new BuildError(
-    `The build needs these programs on the PATH: ${missing.join(', ')}. docs/how-to/engines.md explains how to install them.`,
-  );
+  const hint = missing.includes('em-config')
+    ? `\nem-config and embuilder are part of Emscripten. ${emscriptenHint}`
+    : '';
+  throw new BuildError(`The build needs these programs on the PATH: ${missing.join(', ')}.${hint}`);
 }
 
 /** Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once. */
@@ -45,7 +59,7 @@ export async function createCompiler(jobs) {
   const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8'));
   if (version !== emscriptenVersion)
     throw new BuildError(
-      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. docs/how-to/engines.md explains how to install it.`,
+      `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. ${emscriptenHint}`,
     );
   const llvm = config('LLVM_ROOT');
   const sysroot = join(config('CACHE'), 'sysroot');
@@ -62,7 +76,9 @@ export async function createCompiler(jobs) {
       rmSync(join(step.directory, tool), { force: true });
       symlinkSync(join(llvm, tool), join(step.directory, tool));
     }
-    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`].map((word) => `'${word}'`).join(' ');
+    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`]
+      .map((word) => `'${word}'`)
+      .join(' ');
     const script = `#!/bin/sh
 for argument; do
   case $argument in -c | -E | -MM | --version) exec ${clang} "$@" ;; esac
@@ -72,7 +88,14 @@ exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
 `;
     writeFileSync(join(step.directory, 'wasm-cc'), script, { mode: 0o755 });
   });
-  return new Compiler({ bin, llvm, binaryen: join(config('BINARYEN_ROOT'), 'bin'), emscripten, sysroot, jobs });
+  return new Compiler({
+    bin,
+    llvm,
+    binaryen: join(config('BINARYEN_ROOT'), 'bin'),
+    emscripten,
+    sysroot,
+    jobs,
+  });
 }
 
 /** Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`. */
@@ -120,7 +143,7 @@ class Compiler {
   async compile(step, root, units) {
     const queue = [...units];
     const work = async () => {
-      for (let unit; (unit = queue.shift()) !== undefined; ) {
+      for (let unit; (unit = queue.shift()) !== undefined;) {
         step.progress = `${units.length - queue.length} of ${units.length} files`;
         const object = join(step.directory, unit.object);
         if (existsSync(object)) continue;
@@ -149,7 +172,9 @@ class Compiler {
 
   /** Returns the names of the global symbols that object files define. */
   async symbols(step, objects) {
-    const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], { env: this.env });
+    const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], {
+      env: this.env,
+    });
     return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => name);
   }
 }

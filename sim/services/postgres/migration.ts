@@ -15,7 +15,7 @@ import type { AnyService, Service } from '../../run/service.ts';
 import { contentHash } from '../../runtimes/node/disk_cache.ts';
 import { realPathsUsedOn } from '../../runtimes/node/files.ts';
 import { retireWorker } from '../../runtimes/node/session.ts';
-import { captureImage, type FileImage } from '../../runtimes/posix/file_image.ts';
+import { captureImage, type FileImage } from '../../runtimes/posix/posix.ts';
 import { deterministic } from '../../world/guard.ts';
 import { Cluster } from './cluster.ts';
 import { privateSettings, type ServerOptions } from './server.ts';

@@ -1,7 +1,5 @@
 /** A server in a world of its own, for the setup and for queries that must not disturb a run. */
-import { loadEngine } from '../../runtimes/posix/engine.ts';
-import type { FileImage } from '../../runtimes/posix/file_image.ts';
-import { Sandbox, type SandboxOptions } from '../../runtimes/posix/sandbox.ts';
+import { type FileImage, loadEngine, Sandbox, type SandboxOptions } from '../../runtimes/posix/posix.ts';
 import { Client } from './client.ts';
 import { postgresPort } from './protocol.ts';
 import {

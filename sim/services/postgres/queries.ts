@@ -8,8 +8,7 @@
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/process.ts';
-import { captureImage, FileImage } from '../../runtimes/posix/file_image.ts';
-import { BlockingConnection } from '../../runtimes/posix/sandbox.ts';
+import { BlockingConnection, captureImage, FileImage } from '../../runtimes/posix/posix.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { epochNs } from '../../world/time.ts';
 import { Client, type SqlParameter, type SqlRow, StatementError } from './client.ts';

@@ -1,65 +1,52 @@
 /**
- * A model of Redis with Sentinel as a service, for Node programs. Its servers run in the worker thread that
- * runs those programs (see server.ts).
+ * Redis as a service: the real Valkey, compiled to WebAssembly, on the `posix` runtime.
+ *
+ *     config.ts        the options, and the configuration files that they become
+ *     deployment.ts    starts and observes the servers and Sentinels of a run
+ *     commands.ts      traces the commands of the programs under test
+ *     queries.ts       sends the commands of a check
  */
-import * as z from 'zod';
-import { membersMax } from '../../../core/limits.ts';
-import { checkInput, wholeNumber } from '../../base/input.ts';
-import type { ProcessHost } from '../../run/process.ts';
 import type { Service } from '../../run/service.ts';
-import { filesOf } from '../../runtimes/callback/files.ts';
-import { type CallbackId, dispatch, type NamedCall } from '../../runtimes/node/protocol.ts';
-import { sessionOf } from '../../runtimes/node/session.ts';
-import { startBuiltIn } from '../../runtimes/node/system_calls.ts';
+import { type RedisOptions, settingsOf } from './config.ts';
+import { Deployment } from './deployment.ts';
+import { type RedisState, stateOf } from './queries.ts';
 
-/** Options of `redis`. */
-export interface RedisOptions {
-  /**
-   * The number of machines, each with a server and a sentinel (default 1). The first starts as the primary.
-   */
-  readonly members?: number;
-}
+/** After a failover, the Sentinels wait 8 s before they demote the former primary. */
+const failoverRecoveryMs = 15_000;
 
 /**
- * The calls that a Redis server's process can make on the simulator, in addition to the usual system calls.
- */
-export interface RedisCalls {
-  /** The machine numbers of all servers. */
-  members(): readonly number[];
-  /** Calls a synchronous method of the callback runtime's `Files`. */
-  disk(call: NamedCall): unknown;
-  sync(path: string, callback: CallbackId<[error: string | null]>): void;
-}
-
-const optionsSchema = z.strictObject({ members: wholeNumber(1, membersMax).optional() });
-
-/**
- * A model of Redis on port 6379, with sentinels of `mymaster` on port 26379. Throws UsageError for an invalid
- * option.
+ * A Valkey server on port 6379, optionally with replicas and with Sentinels of `mymaster` on port 26379. It needs
+ * the package `@detcd/valkey`. Throws UsageError for an invalid option, and at the start of a run if the engine is
+ * missing or rejects the configuration.
  *
  * @example
  * import { node, redis, scenario } from 'detcd';
  *
- * export default scenario({ machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') } });
+ * export default scenario({
+ *   machines: { cache: redis({ config: { appendonly: true } }), shop: node('./shop.ts') },
+ *   check: ({ services }) => Number(services.cache.command(['GET', 'stock'])) >= 0,
+ * });
  */
-export function redis(options: RedisOptions = {}): Service<undefined> {
+export function redis(options: RedisOptions = {}): Service<RedisState> {
+  const settings = settingsOf(options);
+  const { replicas, sentinels, password } = settings;
   return {
     kind: 'redis',
+    options,
+    // Reports redact it.
+    ...(password !== undefined && { env: { REDIS_PASSWORD: password } }),
+    members: Math.max(1 + replicas, sentinels),
     collapsed: true,
-    members: checkInput(optionsSchema, options, 'redis()').members ?? 1,
-    create({ world, members, spawn }) {
-      const session = sessionOf(world);
-      const start = (host: ProcessHost): object => {
-        const files = filesOf(host);
-        startBuiltIn(host, 'redis', (process): RedisCalls => ({
-          members: () => members,
-          disk: (call) => dispatch(files, call),
-          sync: (path, callback) => files.sync(path, (error) => process.invoke(callback, error)),
-        }));
-        return {};
+    hasRoles: replicas > 0,
+    ...(sentinels > 0 && { recoveryMs: failoverRecoveryMs }),
+    create(context) {
+      const deployment = new Deployment(context, settings);
+      return {
+        state: stateOf(context.name, deployment, password),
+        isReady: () => deployment.isReady,
+        finalReads: () => deployment.checkRecovery(),
+        dispose: () => deployment.dispose(),
       };
-      spawn({ name: 'node', start });
-      return { dispose: () => session.close() };
     },
   };
 }

@@ -315,6 +315,12 @@ export class FileSystem {
     owner.boundary('sync', pathOf(node));
   }
 
+  /** Whether an `fsync` of the descriptor would have nothing to do. A runtime may then skip it. */
+  isDurable(descriptor: number): boolean {
+    const { node } = this.openFile(descriptor, 'fsync');
+    return inodeOf(node).type !== 'device' && this.disk.isDurable(node, ancestorsOf(node));
+  }
+
   /** Like `fsync`, but no virtual time passes, as a blocking call needs. Throws FileError if it fails. */
   fsyncNow(descriptor: number): void {
     const { owner } = this;
