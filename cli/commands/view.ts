@@ -84,9 +84,9 @@ function traceContent(path: string): ViewerContent {
 
 async function liveContent(path: string): Promise<ViewerContent> {
   const { scenario } = loadScenario(path);
-  if (withoutCombinations(scenario.machines).some(({ kind }) => kind === 'node' || kind === 'redis'))
+  if (withoutCombinations(scenario.machines).some(({ kind }) => ['node', 'postgres', 'redis'].includes(kind)))
     throw new UsageError(
-      `${path}: node() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
+      `${path}: node(), postgres() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,
     );
   const bundled = bundle({ file: resolve(path), target: 'browser' });
   if ('error' in bundled)

@@ -2,7 +2,7 @@
  * Prepares the data directory that every seed starts from. Each step takes an image of the files, runs a server
  * on it in a world of its own, shuts it down and captures the next image:
  *
- *     initdb  ->  the password and the database  ->  the user's SQL or program  ->  ...
+ *     initdb  ->  the user and the database  ->  the user's SQL or program  ->  ...
  *
  * Each image is cached under the content of all steps up to it, so a changed file repeats only the later steps.
  * No step depends on the run's seed, and the clocks show the day before the run.
@@ -44,10 +44,10 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     const key = [...before, JSON.stringify(content)];
     return { key, load: () => cachedImage(engine, key, create) };
   };
-  const withClient = (image: FileImage, target: string, work: (client: Client) => void): FileImage => {
+  const withClient = (image: FileImage, account: Record<string, string>, work: (client: Client) => void): FileImage => {
     const server = new PrivateServer({ image }, options);
     try {
-      const client = server.connect({ user, database: target, ...unlimited });
+      const client = server.connect({ ...account, ...unlimited });
       work(client);
       client.close();
       return server.stop();
@@ -56,16 +56,16 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     }
   };
   try {
-    const empty = next([], initdbArguments(user), () => initdb(user));
+    const empty = next([], initdbArguments, initdb);
     const first = next(empty.key, options, () =>
-      withClient(empty.load(), 'postgres', (client) => createAccount(client, options)),
+      withClient(empty.load(), { user: 'postgres' }, (client) => createAccount(client, options)),
     );
     return steps.reduce((before, step, at) => {
       if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
       const scripts = typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
       const texts = scripts.map(({ text }) => text);
       return next(before.key, texts, () =>
-        withClient(before.load(), database, (client) => scripts.forEach((each) => runScript(client, each))),
+        withClient(before.load(), { user, database }, (client) => scripts.forEach((each) => runScript(client, each))),
       );
     }, first).load();
   } catch (error) {
@@ -77,10 +77,9 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
 /** A timeout in `settings` is meant for the programs under test. */
 export const unlimited = { statement_timeout: '0', transaction_timeout: '0', client_encoding: 'UTF8' };
 
-function initdbArguments(user: string): string[] {
-  return [
+const initdbArguments = [
     `--pgdata=${firstDataDirectory}`,
-    `--username=${user}`,
+    '--username=postgres',
     '--auth=trust',
     '--encoding=UTF8',
     // Unlike the C library's locales, this one knows the case of all letters and is the same everywhere.
@@ -93,12 +92,11 @@ function initdbArguments(user: string): string[] {
     '--set=shared_buffers=8MB',
     '--set=dynamic_shared_memory_type=sysv',
   ];
-}
 
-function initdb(user: string): FileImage {
+function initdb(): FileImage {
   const sandbox = new Sandbox({ engine: loadEngine('postgres') });
   try {
-    const command = { program: `${binDirectory}/initdb`, args: initdbArguments(user), env: { TZ: 'UTC' } };
+    const command = { program: `${binDirectory}/initdb`, args: initdbArguments, env: { TZ: 'UTC' } };
     const { code, output } = sandbox.run(command);
     if (code !== 0) throw new StartError(failureIn(output.split('\n')));
     return sandbox.capture('/data');
@@ -107,9 +105,11 @@ function initdb(user: string): FileImage {
   }
 }
 
+/** initdb takes many seconds, so all services share its result, in which the superuser is `postgres`. */
 function createAccount(client: Client, { user, password, database }: ServerOptions): void {
+  if (user !== 'postgres') client.execute(`create role ${quoteName(user)} superuser login`);
   if (password !== undefined) client.execute(`alter role ${quoteName(user)} password ${quoteLiteral(password)}`);
-  if (database !== 'postgres') client.execute(`create database ${quoteName(database)} strategy file_copy`);
+  if (database !== 'postgres') client.execute(`create database ${quoteName(database)} owner ${quoteName(user)} strategy file_copy`);
 }
 
 /** Returns a file, or the `.sql` files below a directory in the order of their paths. */

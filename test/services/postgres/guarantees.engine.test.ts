@@ -48,7 +48,7 @@ const powerLosses: Faults = function* (nemesis) {
 };
 
 describe.runIf(canUseEngine('postgres'))('Postgres', () => {
-  it('loses no acknowledged commit to power losses with torn writes', () => {
+  it('loses no acknowledged commit to power losses with torn writes, in 200 seeds', () => {
     const scenario = writers({}, powerLosses, 3500);
     for (const seed of seeds(200)) expect(messagesOf(scenario, seed), `seed ${seed}`).toEqual([]);
   });

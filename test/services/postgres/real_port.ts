@@ -46,7 +46,11 @@ export async function withRealPort(
     real.on('data', (bytes: Buffer) => (stream.write(bytes), wake()));
     real.on('error', () => undefined).on('close', () => (stream.end(), wake()));
   };
-  const server = createServer({ noDelay: true }, relay).listen(0, '127.0.0.1');
+  // A test that crashes the server must not fail the next one, so new connections wait for the recovery.
+  const waiting: Socket[] = [];
+  const isRecovering = (): boolean =>
+    world.logs.lines.findLast(({ text }) => /ready to accept|terminating any other/.test(text))?.text.includes('ready') !== true;
+  const server = createServer({ noDelay: true }, (real) => (waiting.push(real), wake())).listen(0, '127.0.0.1');
   await once(server, 'listening');
 
   const state = { isDone: false };
@@ -66,6 +70,7 @@ export async function withRealPort(
       // Real time that the simulation itself takes counts for at most a millisecond.
       const passedMs = Math.min(performance.now() - realMs, Math.max(1, idleMs));
       realMs = performance.now();
+      if (waiting.length > 0 && !isRecovering()) waiting.splice(0).forEach(relay);
       world.run(run.nowNs + Math.ceil(passedMs * nsPerMs));
     }
     await finished;
