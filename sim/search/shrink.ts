@@ -12,6 +12,7 @@
  *     waits           shorten the gaps between faults and operations
  *     operations      remove operations from the end, then individually
  *     pairs           remove two faults together, such as a crash and its restart
+ *     lines           narrow each `preempt` fault down to the source lines at which it must stall
  *     parameters      try each fault's shrink candidates
  *     times           round the times (once, at the end)
  *
@@ -155,6 +156,7 @@ function passesFor(
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
     { name: 'pairs', run: removeFaultPairs },
+    { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: (search) => simplifyActions(search, faults) },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
   ];
@@ -200,6 +202,7 @@ function shrinkKeepingTime(
       run: () =>
         removeEntries(search, repairs, { allows: ({ trace }) => isSameBehaviour(trace, search.file.trace) }),
     },
+    { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: () => simplifyActions(search, faults, isFault) },
   ];
   if (!runPasses(search, faultPasses, kept)) return false;
@@ -635,6 +638,32 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
       next = withLoad(next, each > client ? each - 1 : each, operations);
   }
   return next;
+}
+
+/**
+ * Restricts each `preempt` fault to as few lines as possible. Fewer stalls shift the rest of the run, which may
+ * then miss the bug by chance. So each set of lines gets a second try, in which they stall more often.
+ */
+function removeStalledLines(search: Search): void {
+  for (let i = 0; i < search.current.faultSchedule.length && !search.over; i++) {
+    const fault = search.current.faultSchedule[i];
+    if (fault?.kind !== 'preempt') continue;
+    const all = fault.lines ?? search.file.info.stalledLines ?? [];
+    let { oneIn } = fault;
+    const keep = (lines: readonly string[]): boolean =>
+      [oneIn, Math.ceil(oneIn / 2)].some((rarity) => {
+        const isKept = replaceAt(search, i, { ...fault, lines, oneIn: rarity });
+        if (isKept) oneIn = rarity;
+        return isKept;
+      });
+    // Naming the lines changes nothing in the run, but it lets the report name them.
+    if (fault.lines === undefined && !keep(all)) continue;
+    removeChunks(all, (rests) => {
+      const lists = [...rests];
+      const position = lists.findIndex((lines) => lines.length > 0 && keep(lines));
+      return position < 0 ? null : { position, left: lists[position] as readonly string[] };
+    });
+  }
 }
 
 /** Replaces each fault with its simplest shrink candidate that still reproduces the violation. */

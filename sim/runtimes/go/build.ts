@@ -21,6 +21,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/process.ts';
 import { cacheFolder, contentHash } from '../node/disk_cache.ts';
@@ -54,6 +55,11 @@ interface Target {
 const recipeVersion = 1;
 /** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
 const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
+/**
+ * How much a function must run before V8 optimizes it, about 100 times its default. Go's code is large and gains
+ * little, so with the default, optimizing etcd takes more CPU time than a run does.
+ */
+const tieringBudget = 200_000_000;
 const errorLinesMax = 20;
 const builds = new Map<string, GoBuild>();
 
@@ -77,6 +83,7 @@ function load(program: string): GoBuild {
   try {
     const toolchain = findToolchain();
     const bytes = readFileSync(findOrCompile(program, toolchain, scratch));
+    setFlagsFromString(`--wasm-tiering-budget=${tieringBudget}`);
     return {
       program,
       hash: contentHash(bytes).slice(0, 16),

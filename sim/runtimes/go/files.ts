@@ -6,7 +6,7 @@ import { FileError } from '../../world/disk/inodes.ts';
 import type { FileStatus, OpenOptions } from '../../world/disk/filesystem.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
 import { Mapping, type SharedFile, sharedFileOf, type Window, windowBytesMax } from './shared_files.ts';
-import { Errno, type Imports } from './wasm.ts';
+import { Errno, type Imports, wasmPageBytes } from './wasm.ts';
 
 /** WASI's `oflags`, `fdflags`, `rights` and `lookupflags`. */
 const Open = { create: 1, directory: 2, exclusive: 4, truncate: 8 } as const;
@@ -21,8 +21,8 @@ const mapAnonymous = 0x20;
 /** The only preopened directory is the root, after the standard streams. */
 const rootDescriptor = 3;
 const umask = 0o022;
-const wasmPageBytes = 65_536;
 const direntBytes = 24;
+const zeros = Buffer.alloc(65_536);
 
 /** An open file description. */
 class OpenFile implements Descriptor {
@@ -69,13 +69,23 @@ class OpenFile implements Descriptor {
   write(bytes: Uint8Array, countAt: number, offset = -1): number {
     const { host, memory } = this.kernel;
     const start = this.options.append === true ? this.status.size : offset < 0 ? this.offset : offset;
-    // The disk keeps the array.
-    const count = host.files.write(this.number, bytes.slice(), start);
+    const count = host.files.write(this.number, bytes, start);
     for (const mapping of this.shared.mappings) mapping.show(bytes.subarray(0, count), start);
     host.checkRunning();
     if (offset < 0) this.offset = start + count;
     memory.setUint32(countAt, count);
     return this.syncsWrites && this.type === FileTypes.file ? this.sync() : 0;
+  }
+
+  /** Reads a range in parts, without those that are all zeros, which is most of a preallocated file. */
+  readWrittenParts(offset: number, length: number): { readonly bytes: Uint8Array; readonly at: number }[] {
+    const end = Math.min(offset + length, this.status.size);
+    const parts = [];
+    for (let at = offset; at < end; at += zeros.length) {
+      const bytes = this.kernel.host.files.read(this.number, Math.min(zeros.length, end - at), at);
+      if (!zeros.subarray(0, bytes.length).equals(bytes)) parts.push({ bytes, at });
+    }
+    return parts;
   }
 
   sync(): number {
@@ -337,12 +347,12 @@ function mappingCalls(files: Files): Imports {
       if (file !== null && file.options.read !== true) return Errno.EACCES;
       if (file !== null && (protection & protectionWrite) !== 0)
         return kernel.unsupported('writable mappings of files');
-      const contents = file && host.files.read(file.number, length, offset);
+      const contents = file?.readWrittenParts(offset, length) ?? [];
       const [window] = free.splice(findFree(length), 1) as [Window];
       const mapping = new Mapping(kernel, window, file?.path ?? '', offset, length);
       mapped.set(window.address, { mapping, file: file?.shared ?? null });
       file?.shared.mappings.add(mapping);
-      if (contents !== null) mapping.show(contents, offset);
+      for (const { bytes, at } of contents) mapping.show(bytes, at);
       host.checkRunning();
       return memory.setUint32(addressAt, window.address);
     },

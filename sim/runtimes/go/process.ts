@@ -14,7 +14,7 @@ import { type GoCrash, levelOf, parseCrash, StandardStream } from './output.ts';
 import { GoScheduler } from './scheduler.ts';
 import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
-import { Errno, type Imports, Memory, wasm } from './wasm.ts';
+import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
 
 /** What a process is started with, and where it reports. */
 export interface GoStart {
@@ -80,6 +80,8 @@ export class GoProcess implements Process, Kernel {
           this.exit(1);
         });
     const { exports } = new wasm.Instance(build.module, imports);
+    // Go would grow its memory in small steps, and V8 collects garbage at each. Pages cost nothing until used.
+    exports.memory.grow(Math.ceil(Math.min(16 * build.bytes, 2 ** 30) / wasmPageBytes));
     memory.source = exports.memory;
     this.resume = exports._start;
     // Timers and sockets of the world can outlive the process, and must not keep its memory.

@@ -17,12 +17,15 @@ interface WasmApi {
     module: WasmModule,
     imports: Record<string, Imports>,
   ) => {
-    readonly exports: { readonly memory: { readonly buffer: ArrayBuffer }; readonly _start: () => void };
+    readonly exports: { readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number }; readonly _start: () => void };
   };
   readonly RuntimeError: ErrorConstructor;
 }
 
 export const wasm = Reflect.get(globalThis, 'WebAssembly') as WasmApi;
+
+/** The unit in which memory grows. */
+export const wasmPageBytes = 65_536;
 
 /** WASI's error numbers. */
 export const Errno = {
