@@ -267,7 +267,7 @@ const rows: Readonly<Record<Kind, Row>> = {
     nemesis.diskFaults(name, { syncError: true });
     expect(probe.advance().count('syncDone', { error: diskErrorNames.indexOf('EIO') })).toBeGreaterThan(0);
   },
-  // These systems have no goroutines. test/runtimes/go/scheduling.test.ts covers its effect.
+  // These systems have no goroutines. test/runtimes/go/scheduling.long.test.ts covers its effect.
   preempt(probe, nemesis, name) {
     nemesis.preempt(name, { oneIn: 1, stallMs: 1000 });
     expect(probe.advance().ticks).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** The errors of a build, which need little or no compiling, and the lock. */
+/** The parts of a build that need no Go: the checks of the toolchain, and the lock. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { buildGo } from '../../../sim/runtimes/go/build.ts';
 import { withLock } from '../../../sim/runtimes/go/lock.ts';
 import { standardOverlay } from '../../../sim/runtimes/go/overlay.ts';
-import { folderWith, hasGo } from './support.ts';
+import { folderWith } from './support.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -27,18 +27,6 @@ describe('the toolchain', () => {
   it('must have the sources that the overlay edits', () => {
     const toolchain = { version: 'go1.26.0', root: folderWith({}), moduleCache: '' };
     expect(() => standardOverlay(toolchain)).toThrow(/go1\.26\.0 is not supported/);
-  });
-});
-
-describe.runIf(hasGo)('a program that does not build', () => {
-  it.each([
-    ['package main\nfunc main() { missing() }', /main\.go:2:\d+: undefined: missing/],
-    ['package main\nimport "syscall"\nfunc main() { syscall.EpollCreate(1) }', /GOOS=wasip1/],
-    ['package main\nimport "C"\nfunc main() {}', /example\.com\/app uses cgo/],
-    ['package store', /is the library `store`/],
-  ])('is explained: %j', (source, message) => {
-    const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.26\n', 'main.go': source });
-    expect(() => buildGo(folder)).toThrow(message);
   });
 });
 

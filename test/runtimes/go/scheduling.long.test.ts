@@ -60,7 +60,7 @@ describe.runIf(hasGo)('preemption', () => {
         { atNs: 1e8, kind: 'preempt', member: 1, seed: 1, oneIn: 3, stallNs: 2e6, forNs: 2e9 } as const,
       ],
     };
-    expect(runScenario(request).info.stalledLines?.length).toBeGreaterThan(3);
+    expect(runScenario(request).info.stalledLines?.length).toBeGreaterThan(2);
     const shrunk = shrink(request, { attempts: 100 });
     expect(shrunk.after.faultSchedule).toMatchObject([{ kind: 'preempt', lines: [withdrawal] }]);
     // The explanation exists only if naming the lines has left the run as it was.

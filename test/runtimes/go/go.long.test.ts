@@ -139,7 +139,7 @@ describe.runIf(hasGo)('files', () => {
     const { state } = simulated({
       machines: { app: probe('journal') },
       *nemesis(nemesis) {
-        nemesis.diskFaults('app', { syncErrorPer10k: 10_000 });
+        nemesis.diskFaults('app', { syncError: true });
         yield* nemesis.sleep(1);
       },
     });

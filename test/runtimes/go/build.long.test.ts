@@ -1,0 +1,86 @@
+/** Builds programs with the installed Go. One test downloads bbolt from the Go module proxy. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { buildGo } from '../../../sim/runtimes/go/build.ts';
+import { go } from '../../../sim/runtimes/go/go.ts';
+import { runGo } from '../../../sim/runtimes/go/toolchain.ts';
+import { folderWith, hasGo, simulated } from './support.ts';
+
+describe.runIf(hasGo)('a program that does not build', () => {
+  it.each([
+    ['package main\nfunc main() { missing() }', /main\.go:2:\d+: undefined: missing/],
+    ['package main\nimport "syscall"\nfunc main() { syscall.EpollCreate(1) }', /GOOS=wasip1/],
+    ['package main\nimport "C"\nfunc main() {}', /example\.com\/app uses cgo/],
+    ['package store', /is the library `store`/],
+  ])('is explained: %j', (source, message) => {
+    const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.26\n', 'main.go': source });
+    expect(() => buildGo(folder)).toThrow(message);
+  });
+});
+
+const workspace = {
+  'go.work': 'go 1.26\nuse ./server\n',
+  'server/go.mod': `module example.com/server
+    go 1.26
+    require (
+      example.com/names v0.0.0
+      go.etcd.io/bbolt v1.4.3
+    )
+    replace example.com/names => ../names`,
+  'server/main.go': `package main
+    import ("fmt"; "example.com/names"; bolt "go.etcd.io/bbolt")
+    func main() {
+      db, err := bolt.Open("/data/db", 0o600, nil)
+      if err != nil { panic(err) }
+      db.Update(func(tx *bolt.Tx) error {
+        bucket, _ := tx.CreateBucket([]byte("b"))
+        return bucket.Put([]byte(names.Key), make([]byte, 1<<20))
+      })
+      db.View(func(tx *bolt.Tx) error {
+        return tx.Bucket([]byte("b")).ForEach(func(k, v []byte) error { fmt.Println(string(k), len(v)); return nil })
+      })
+    }`,
+  'names/go.mod': 'module example.com/names\ngo 1.26\n',
+  'names/names.go': 'package names\nconst Key = "first"\n',
+};
+
+function checkOut(files: Readonly<Record<string, string>>): string {
+  const folder = folderWith(files);
+  runGo(['mod', 'tidy'], join(folder, 'server'));
+  return folder;
+}
+
+function contentsOf(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) =>
+    statSync(join(folder, name)).isFile() ? name + readFileSync(join(folder, name), 'utf8') : name,
+  );
+}
+
+describe.runIf(hasGo)('a workspace with a replaced module and bbolt', () => {
+  const linesOf = (folder: string): string[] =>
+    simulated({ machines: { app: go(join(folder, 'server')) } })
+      .state.logs()
+      .map(({ text }) => text);
+
+  it('is built without a change to its directory', () => {
+    const folder = checkOut(workspace);
+    const before = contentsOf(folder);
+    expect(linesOf(folder)).toEqual(['first 1048576']);
+    expect(contentsOf(folder)).toEqual(before);
+  });
+
+  it('is built again after a change to the replaced module', () => {
+    const folder = checkOut({ ...workspace, 'names/names.go': 'package names\nconst Key = "second"\n' });
+    expect(linesOf(folder)).toEqual(['second 1048576']);
+  });
+
+  it('gives the same module in any directory', () => {
+    // A comment changes the cache's key, but not the module.
+    const hashes = [1, 2].map((copy) => {
+      const source = `${workspace['names/names.go']}// ${copy}`;
+      return buildGo(join(checkOut({ ...workspace, 'names/names.go': source }), 'server')).hash;
+    });
+    expect(hashes[0]).toBe(hashes[1]);
+  });
+});
