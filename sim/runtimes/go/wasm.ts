@@ -17,7 +17,10 @@ interface WasmApi {
     module: WasmModule,
     imports: Record<string, Imports>,
   ) => {
-    readonly exports: { readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number }; readonly _start: () => void };
+    readonly exports: {
+      readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
+      readonly _start: () => void;
+    };
   };
   readonly RuntimeError: ErrorConstructor;
 }

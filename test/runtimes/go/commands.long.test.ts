@@ -5,7 +5,8 @@ import { detcdIn } from '../../cli/run_here.ts';
 import { project } from '../node/project.ts';
 import { hasGo, lineOf, probeFolder } from './support.ts';
 
-const probe = (...args: string[]): string => `go(${JSON.stringify(probeFolder)}, ${JSON.stringify({ args })})`;
+const probe = (...args: string[]): string =>
+  `go(${JSON.stringify(probeFolder)}, ${JSON.stringify({ args })})`;
 
 describe.runIf(hasGo)('a Go program', () => {
   it('that loops forever ends the command with its function', () => {
@@ -29,7 +30,9 @@ describe.runIf(hasGo)('a Go program', () => {
         });
         console.log(bytes[1] - bytes[0]);`,
     });
-    const growth = Number(execFileSync(process.execPath, ['--expose-gc', 'seeds.mjs'], { cwd, encoding: 'utf8' }));
+    const growth = Number(
+      execFileSync(process.execPath, ['--expose-gc', 'seeds.mjs'], { cwd, encoding: 'utf8' }),
+    );
     // Each of the 180 or more processes uses at least 4 MB.
     expect(growth).toBeLessThan(200e6);
   });

@@ -60,7 +60,9 @@ describe.runIf(hasGo)('a Go process', () => {
       },
     });
     expect(state.logs('signal')[0]).toMatchObject({ name: 'terminated' });
-    expect(state.shutdowns.map(({ machine, code, durationMs }) => [machine, code, durationMs >= 100])).toEqual([
+    expect(
+      state.shutdowns.map(({ machine, code, durationMs }) => [machine, code, durationMs >= 100]),
+    ).toEqual([
       ['plain', 143, false],
       ['handles', 143, true],
     ]);
@@ -80,7 +82,9 @@ describe.runIf(hasGo)('a failure', () => {
       fields: { machine: 'app', text: 'panic: assignment to entry in nil map' },
       location: lineOf('the panic'),
     });
-    expect(violation?.details.at(-1)?.message).toMatch(/^at main\.main \(example\.com\/probe\/main\.go:\d+\)$/);
+    expect(violation?.details.at(-1)?.message).toMatch(
+      /^at main\.main \(example\.com\/probe\/main\.go:\d+\)$/,
+    );
   });
 
   it.each([
@@ -90,7 +94,11 @@ describe.runIf(hasGo)('a failure', () => {
     ['dial nowhere:7', { id: 'process/fully-simulated', fields: { address: 'nowhere' } }],
     [
       'spawn',
-      { id: 'process/fully-simulated', fields: { feature: 'child processes' }, location: lineOf('the spawn') },
+      {
+        id: 'process/fully-simulated',
+        fields: { feature: 'child processes' },
+        location: lineOf('the spawn'),
+      },
     ],
   ])('is reported for %s', (command, violation) => {
     expect(alone(command).violations[0]).toMatchObject(violation);
@@ -148,7 +156,10 @@ describe.runIf(hasGo)('files', () => {
 
   it('are locked against other processes until the holder ends', () => {
     const { state } = simulated({ machines: { app: processes({ a: probe('lock'), b: probe('lock') }) } });
-    expect(state.logs('tried')).toMatchObject([{ error: '<nil>' }, { error: 'resource temporarily unavailable' }]);
+    expect(state.logs('tried')).toMatchObject([
+      { error: '<nil>' },
+      { error: 'resource temporarily unavailable' },
+    ]);
     expect(state.logs('locked').map(({ atMs }) => atMs > 1000)).toEqual([false, true]);
   });
 
@@ -181,7 +192,12 @@ describe.runIf(hasGo)('the network', () => {
       },
     });
     expect(violations).toEqual([]);
-    expect(state.logs('dial').map(({ result }) => result as string).slice(0, 4)).toEqual([
+    expect(
+      state
+        .logs('dial')
+        .map(({ result }) => result as string)
+        .slice(0, 4),
+    ).toEqual([
       'ping from 10.0.0.1:7',
       'dial tcp: lookup echo: server misbehaving',
       'dial tcp 10.0.0.1:7: i/o timeout',

@@ -67,7 +67,10 @@ describe.runIf(hasGo)('preemption', () => {
     const { explanation } = explained({ ...request, ...recordedRequest(shrunk.file.info) }, shrunk.file).info;
     expect(explanation?.steps).toContainEqual(
       expect.objectContaining({
-        label: expect.objectContaining({ messageId: 'go/stall', fields: expect.objectContaining({ line: withdrawal }) }),
+        label: expect.objectContaining({
+          messageId: 'go/stall',
+          fields: expect.objectContaining({ line: withdrawal }),
+        }),
       }),
     );
   });
