@@ -14,6 +14,7 @@ export { anyOf, impossible, type Model, type AnyOf } from '../../checkers/linear
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../../faults/default_nemesis.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../../faults/define.ts';
 export type { BitRotOptions } from '../../faults/disk.ts';
+export type { PreemptOptions } from '../../faults/preemption.ts';
 export type {
   AnyFaultType,
   DiskPolicy,

@@ -13,7 +13,7 @@ describe('go()', () => {
     ['example.com/server@latest', {}, /exact version/],
     [probeFolder, { cont: 3 }, /cont/],
   ])('rejects %s with %j', (program, options, message) => {
-    expect(() => go(program, options)).toThrow(message);
+    expect(() => go(program, options as never)).toThrow(message);
   });
 });
 
