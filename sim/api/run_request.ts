@@ -68,6 +68,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     faultSchedule: info.faultSchedule,
     ...(load === undefined ? {} : { load }),
     ...(inputPath && { inputPath }),
+    ...(info.modules && { modules: info.modules }),
   };
 }
 
