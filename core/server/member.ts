@@ -20,7 +20,7 @@ import { compactedError, termAt } from '../raft/log.ts';
 import type { Configuration } from '../raft/membership.ts';
 import { type Message, MessageType, type SnapMessage } from '../raft/message.ts';
 import type { Status } from '../raft/node.ts';
-import type { RoleName } from '../raft/raft.ts';
+import type { Raft, RoleName } from '../raft/raft.ts';
 import { invalidMessageReason } from '../raft/step.ts';
 import { ConsistentIndex } from '../storage/backend/backend.ts';
 import type { DbTransfer } from '../storage/snap/snap_db.ts';
@@ -216,6 +216,16 @@ export class Member implements PortHandler<EtcdTraffic> {
   /** A copy of the Raft status, or null before boot. On hot paths use the individual getters instead. */
   status(): Status | null {
     return this.running?.node.status() ?? null;
+  }
+
+  /** Raft's own state, or null before boot. Callers must not modify it. */
+  get raft(): Raft | null {
+    return this.running?.node.raft ?? null;
+  }
+
+  /** When Raft last ticked, on the member's clock. */
+  get lastTickNs(): number {
+    return this.running?.lastTickNs ?? 0;
   }
 
   get commitIndex(): number {

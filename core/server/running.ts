@@ -104,7 +104,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
    */
   v2MayExpire = true;
   private leader: NodeId = noNode;
-  private lastTickNs: number;
+  lastTickNs: number;
   /**
    * When this member last detected that it had been paused. Leadership confirmed before then may be stale.
    */

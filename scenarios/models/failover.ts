@@ -158,10 +158,10 @@ const throughEtcd: Run = (seed) => {
   return tally;
 };
 
-function etcdStore(client: WorkloadClient): Store {
+function etcdStore(client: WorkloadClient, value = 'x'): Store {
   return {
     *write(key) {
-      return (yield* client.put(key, 'x')).status === 'ok';
+      return (yield* client.put(key, value)).status === 'ok';
     },
     *read(key) {
       const got = yield* client.get(key);
@@ -183,7 +183,7 @@ function multiraftStore(client: Client): Store {
   };
 }
 
-function redisStore(client: Client): Store {
+function redisStore(client: Client, value = 'x'): Store {
   let primary = 0;
   function* command(args: Command): Script<unknown> {
     if (primary === 0) primary = yield* findPrimary(client);
@@ -194,13 +194,13 @@ function redisStore(client: Client): Store {
   }
   return {
     *write(key) {
-      const isStored = (yield* command(['set', key, 'x'])) === 'OK';
+      const isStored = (yield* command(['set', key, value])) === 'OK';
       if (!isStored) primary = 0;
       return isStored;
     },
     *read(key) {
-      const value = yield* command(['get', key]);
-      return value === undefined ? null : value === 'x';
+      const found = yield* command(['get', key]);
+      return found === undefined ? null : found === value;
     },
   };
 }
@@ -308,7 +308,7 @@ const staleRead: ModelScenario = {
     yield* connection.read('/x');
     yield* client.sleep(client.number === 1 ? 1000 : 1100);
     if (client.number === 1)
-      return client.note('stored', (yield* connection.request({ op: 'create', path: '/x' })) !== null);
+      return client.note('stored', (yield* connection.request({ op: 'create', path: '/x', data: '1' })) !== null);
     client.note('found', Boolean(yield* connection.read('/x')));
     yield* connection.request({ op: 'sync' });
     client.note('found', Boolean(yield* connection.read('/x')));
@@ -386,13 +386,13 @@ export const comparingLessons: readonly (EtcdScenario | ModelScenario)[] = [
   {
     ...onePartition,
     name: 'lesson-cut-etcd',
-    workload: (client: WorkloadClient) => writeOrRead(client, etcdStore(client)),
+    workload: (client: WorkloadClient) => writeOrRead(client, etcdStore(client, '1')),
   },
   {
     ...onePartition,
     name: 'lesson-cut-redis',
     machines: nodes(redis(fastFailover)),
-    workload: (client: Client) => writeOrRead(client, redisStore(client)),
+    workload: (client: Client) => writeOrRead(client, redisStore(client, '1')),
   },
   staleRead,
   heldRead,

@@ -36,6 +36,7 @@ import { RawNode } from '../../core/raft/node.ts';
 import type { Ready } from '../../core/raft/ready.ts';
 import { confChangeOf } from '../../core/raft/wire.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { refused } from '../../sim/run/clients.ts';
 import {
   applyCommand,
@@ -219,6 +220,16 @@ export class Store implements Program {
       leader,
       description: words,
     });
+  }
+
+  inspect(): MachineView {
+    const ranges = [...this.replicas.values()].flatMap(({ log: { range }, node }) => {
+      const { voters, learners } = node.configuration;
+      if (range === null || ![...voters, ...learners].includes(node.id)) return [];
+      const locks = keysOf(range).filter((key) => range.cells[key]?.lock !== null);
+      return [{ start: range.start, end: range.end, isLeader: node.role === 'leader', locks }];
+    });
+    return { ranges };
   }
 
   led(): Replica[] {

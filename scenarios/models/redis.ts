@@ -24,6 +24,7 @@
  */
 import type { Files } from '../../sim/runtimes/callback/files.ts';
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { refused } from '../../sim/run/clients.ts';
 
 export interface RedisSettings {
@@ -186,6 +187,13 @@ export class Server {
   private show(): void {
     const { primary, epoch, machine } = this;
     machine.show({ role: primary === 0 ? 'leader' : 'follower', epoch, leader: primary || machine.number });
+  }
+
+  inspect(): MachineView {
+    // The primary of a later epoch has the data that counts, however short its stream is.
+    const version = this.epoch * 2 ** 32 + this.stream.end;
+    const values = Object.fromEntries([...this.values].slice(0, 4));
+    return { role: this.primary === 0 ? 'primary' : 'replica', data: { version, values } };
   }
 
   private eachSecond(): void {

@@ -40,6 +40,7 @@ export function redis(settings: Partial<RedisSettings> = {}): (machine: Machine)
     return {
       server,
       sentinel,
+      inspect: () => server.inspect(),
       onMessage(message, from) {
         server.handleMessage(message as Parameters<Server['handleMessage']>[0], from);
         sentinel.handleMessage(message as SentinelMessage, from);

@@ -25,6 +25,7 @@
  * and Consul's `gossip_lan` reference.
  */
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
 
 /** Consul's LAN defaults. */
 const probeIntervalMs = 1000;
@@ -134,6 +135,15 @@ export class Gossiper implements Program {
     respond(view);
   }
 
+  inspect(): MachineView {
+    const suspicions = [...this.known.values()].flatMap((peer) => {
+      const { about: member, state } = peer.claim;
+      const timer = state === 'suspect' ? { startMs: peer.sinceMs, endMs: this.deadlineMs(peer) } : undefined;
+      return state === 'alive' ? [] : [{ member, state, timer }];
+    });
+    return { suspicions };
+  }
+
   onMessage(message: unknown, from: number): void {
     const got = message as Message;
     switch (got.type) {
@@ -230,10 +240,13 @@ export class Gossiper implements Program {
     this.awaitRefutation(peer);
   }
 
+  private deadlineMs({ sinceMs, accusers }: Peer): number {
+    return sinceMs + suspicionMs(this.known.size, accusers.size - 1);
+  }
+
   private awaitRefutation(peer: Peer): void {
     const { after, nowMs, number } = this.machine;
-    const endMs = peer.sinceMs + suspicionMs(this.known.size, peer.accusers.size - 1);
-    after(Math.max(0, endMs - nowMs()), () => {
+    after(Math.max(0, this.deadlineMs(peer) - nowMs()), () => {
       const { claim } = peer;
       if (this.known.get(claim.about) === peer) this.learn({ ...claim, state: 'dead', by: number });
     });

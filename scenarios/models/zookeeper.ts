@@ -20,6 +20,7 @@
  *   library restores them automatically.
  */
 import type { NodeState, Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { refused } from '../../sim/run/clients.ts';
 import { type Transaction, Zab } from './zab.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
@@ -202,6 +203,11 @@ export class Server implements Program {
 
   onMessage(message: unknown, from: number): void {
     this.zab.onMessage(message as Parameters<Zab<Ordered>['onMessage']>[0], from);
+  }
+
+  inspect(): MachineView {
+    const nodes = [...this.tree.nodes].slice(1, 5).map(([path, { data }]) => [path, data] as const);
+    return { data: { version: this.history.length, values: Object.fromEntries(nodes) } };
   }
 
   onRequest(data: unknown, respond: Respond): void {

@@ -12,6 +12,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { Clock, DiskErrorCode, Token } from '../../core/ports.ts';
 import type { ProcessTarget } from '../faults/fault.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../trace/kinds.ts';
+import type { MachineView } from '../trace/machine_view.ts';
 import {
   type CrashOutcome,
   formatCrashOutcome,
@@ -171,6 +172,9 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** Restarts its processes with one of `versions`. */
   upgrade?(version: string, cause: number): void;
+
+  /** Returns what the viewer's stage draws of the machine, or null. It must not change anything. */
+  inspect?(): MachineView | null;
 
   /** Receives a datagram that `ProcessHost.send` sent. `cause` is the trace event of its delivery. */
   onDatagram?(message: unknown, from: number, cause: number): void;

@@ -15,6 +15,7 @@ import { UsageError } from '../base/input.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';
+import type { MachineView } from '../trace/machine_view.ts';
 import type { Property } from '../trace/violation.ts';
 import type { BoundaryKind } from '../world/boundaries.ts';
 import { FileSystem } from '../world/disk/filesystem.ts';
@@ -70,6 +71,11 @@ export interface Process {
   onTerminate?(): void;
   /** Called just before the process is killed at the end of its grace period, to log what kept it alive. */
   onGraceExpired?(): void;
+  /**
+   * Returns what the viewer's stage draws of the process. Only the viewer calls it, after each of the process's
+   * events. It must not change anything.
+   */
+  inspect?(): MachineView;
 }
 
 /** A process's role in its cluster, for the timeline and the nemesis. */

@@ -12,6 +12,7 @@
  * A process may have several versions, each with its own runtime. It runs the installed one from its next
  * start on.
  */
+import type { MachineView } from '../trace/machine_view.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { UsageError } from '../base/input.ts';
 import type { ProcessTarget } from '../faults/fault.ts';
@@ -19,6 +20,7 @@ import { Kind } from '../trace/kinds.ts';
 import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
+import { checkView } from './view_recorder.ts';
 import { tcpOf } from './tcp_bridge.ts';
 import { type World, WorldEvent } from './world.ts';
 
@@ -125,6 +127,11 @@ export class ProcessMachine extends VirtualMachine {
   /** The hosts of the supervised processes that are running. */
   get hosts(): ProcessHost[] {
     return this.units.flatMap(({ host }) => host ?? []);
+  }
+
+  override inspect(): MachineView | null {
+    const { process } = this.receiverFor('inspect');
+    return process?.inspect === undefined ? null : checkView(process.inspect(), this.sharedWorld.nameOf(this.number));
   }
 
   /** Returns the first running process that has this handler, or else any running process. */

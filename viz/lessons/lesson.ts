@@ -8,11 +8,13 @@
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
-import type { BeginnerLevel } from '../drawing/ring.ts';
+import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';
+import { noteLane } from '../model/notes.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translated } from '../model/text.ts';
+import type { StageStep } from '../panels/stage.ts';
 
 /** Searches a run's trace. Returns the index of the first matching event after the event `after`, or -1. */
 export type EventFinder = (run: RunModel, after: number) => number;
@@ -74,6 +76,8 @@ export interface LessonStep {
    */
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
+  /** What the stage draws in this step. Default: what the lesson `shows`. */
+  readonly shows?: StageFocus;
   /** Describes the situation at the `when` event. The learner cannot see later events yet. */
   readonly text: LessonText;
   readonly question: Question;
@@ -97,6 +101,8 @@ export interface Lesson {
    * only the concepts of the given level. The viewer's tools are hidden.
    */
   readonly plain?: BeginnerLevel;
+  /** What the stage draws besides roles and messages. Default: everything that the machines have. */
+  readonly shows?: StageFocus;
   readonly runs: readonly LessonRun[];
   /** Shows the first two runs together, on one time axis. */
   readonly sideBySide?: boolean;
@@ -151,6 +157,22 @@ export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: re
 
 export function renderText(text: LessonText, scene: Scene): string {
   return typeof text === 'string' ? translated(text) : text(scene);
+}
+
+/** Describes a step for the stage. `isOpen` tells whether its question is still to be answered. */
+export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOpen: boolean): StageStep {
+  const { run, at, shown } = scene;
+  const lanes = [at, shown].map((each) => Math.max(laneOf(run, each), noteLane(run.trace, run.info.lanes, each)));
+  const texts = [step.text, step.answer].map((text) => renderText(text, scene));
+  const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]].join(' ').match(/\bc\d+\b/g);
+  return {
+    title: translated(step.title),
+    isOpen,
+    stopsBefore: step.stopsBefore === true,
+    sinceNs: nsOf(run, at) - step.camera.beforeMs * 1e6,
+    clients: [...new Set(named)],
+    focus: step.shows ?? lesson.shows,
+  };
 }
 
 // --- Event finders

@@ -10,8 +10,9 @@ import { describeTraceEvent } from '../model/describe_event.ts';
 import { noteLane } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
-import type { StageSetup } from '../panels/stage.ts';
+import type { StageSetup, StageStep } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
+import { definitionsIn, type StepDefinitions } from './glossary.ts';
 import {
   choiceOrder,
   endsOf,
@@ -22,6 +23,7 @@ import {
   renderText,
   type Scene,
   resolveScenes,
+  stageStepOf,
 } from './lesson.ts';
 
 interface PlayerHost {
@@ -44,6 +46,7 @@ export class LessonPlayer {
   /** The learner's choice at each step, so that going back does not repeat the question. */
   private readonly chosen = new Map<number, number>();
   private place: LessonPosition;
+  private stageStep: StageStep | undefined;
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
@@ -63,7 +66,8 @@ export class LessonPlayer {
     this.panel = new LessonPanel(lesson, endsOf(lesson, models, this.scenes), {
       choose: (choice) => this.choose(choice),
       goTo: (next) => this.goTo(next),
-    });
+      skip: () => this.skip(),
+    }, definitionsIn(lesson, this.scenes));
   }
 
   /**
@@ -106,8 +110,7 @@ export class LessonPlayer {
     parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
     document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
     const pair = below === null ? null : { second: below, names };
-    const openQuestion = () => (this.place.chosen === null ? this.lesson.steps[this.place.step] : undefined);
-    parts.setStage({ plain: plain ?? null, pair, openQuestion }, this.isOnStage);
+    parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
     // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
     parts.page.addEventListener(
       'keydown',
@@ -130,14 +133,35 @@ export class LessonPlayer {
     this.panel.element.focus({ preventScroll: true });
   }
 
+  /** Plays the animation up to the event that answers the question, and only then shows the answer. */
   private choose(choice: number): void {
     const { step } = this.place;
     this.chosen.set(step, choice);
-    this.place = { ...this.place, chosen: choice };
+    const place = { ...this.place, chosen: choice, isPlaying: true };
+    this.place = place;
+    const playing = this.reveal();
+    if (matchMedia('(prefers-reduced-motion: reduce)').matches) return this.showAnswer();
+    this.panel.render(place, this.scenes[step]);
+    this.panel.element.focus({ preventScroll: true });
+    void playing.then(() => this.place === place && this.showAnswer());
+  }
+
+  private skip(): void {
+    this.parts?.skipStage();
+    this.showAnswer();
+  }
+
+  private showAnswer(): void {
+    this.place = { ...this.place, isPlaying: false };
     this.parts?.page.classList.remove('is-asking');
-    this.panel.render(this.place, this.scenes[step]);
-    this.reveal();
-    this.panel.element.querySelector<HTMLElement>('.lesson-answer')?.focus();
+    this.panel.render(this.place, this.scenes[this.place.step]);
+    this.panel.element.querySelector<HTMLElement>('.lesson-answer')?.focus({ preventScroll: true });
+  }
+
+  /** Tells the stage about a step, or about none. */
+  private stage(at: number, isOpen: boolean): void {
+    const [step, scene] = [this.lesson.steps[at], this.scenes[at]];
+    this.stageStep = step && scene && stageStepOf(this.lesson, step, scene, isOpen);
   }
 
   /**
@@ -151,6 +175,8 @@ export class LessonPlayer {
     const scene = this.scenes[step];
     const known = this.chosen.get(step) ?? null;
     parts.page.classList.toggle('is-asking', scene !== undefined && known === null);
+    // A beginners' lesson ends on the picture of its last step.
+    this.stage(scene === undefined && this.lesson.plain !== undefined ? step - 1 : step, scene !== undefined && known === null);
     if (scene === undefined) {
       curtain.open();
       parts.page.classList.add('lesson-over');
@@ -166,7 +192,7 @@ export class LessonPlayer {
     this.place = { step, chosen: known, arrived: known !== null || this.lesson.plain !== undefined };
     this.panel.render(this.place, scene);
     if (known !== null) {
-      this.reveal();
+      void this.reveal();
       return;
     }
     const atNs =
@@ -190,11 +216,14 @@ export class LessonPlayer {
     });
   }
 
-  private reveal(): void {
+  /** Plays up to the event that answers the current question. Resolves when the picture is there. */
+  private async reveal(): Promise<void> {
     const scene = this.scenes[this.place.step];
     if (scene === undefined) return;
+    this.stage(this.place.step, false);
     this.frameEvent(scene, scene.shown);
-    void this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs);
+    const playing = this.parts?.playStage();
+    await Promise.all([playing, this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs)]);
   }
 
   /**
@@ -253,6 +282,10 @@ export interface RunParts {
   readonly announce: (message: string) => void;
   /** Configures the cluster animation (the stage). If `isShown`, displays it instead of the timeline. */
   readonly setStage: (setup: StageSetup, isShown: boolean) => void;
+  /** Plays the stage up to the selected event. Resolves when it is there, or at once if it is not shown. */
+  readonly playStage: () => Promise<void>;
+  /** Makes the stage jump to the selected event. */
+  readonly skipStage: () => void;
   /** Shows a second run below the first, and returns its session. */
   readonly compareWith: (model: RunModel, name: string) => Session;
 }
@@ -270,11 +303,15 @@ interface LessonPosition {
    * already answered.
    */
   readonly arrived: boolean;
+  /** Whether the learner has answered, and is watching the animation that shows the outcome. */
+  readonly isPlaying?: boolean;
 }
 
 interface LessonActions {
   readonly choose: (choice: number) => void;
   readonly goTo: (step: number) => void;
+  /** Ends the animation and shows the answer. */
+  readonly skip: () => void;
 }
 
 /** The lesson's sidebar panel. It is re-rendered after every step and answer. */
@@ -287,9 +324,11 @@ class LessonPanel {
    */
   private readonly ends: readonly number[];
   private readonly actions: LessonActions;
+  private readonly definitions: readonly StepDefinitions[];
   private writeNotes = (): void => undefined;
 
-  constructor(lesson: Lesson, ends: readonly number[], actions: LessonActions) {
+  constructor(lesson: Lesson, ends: readonly number[], actions: LessonActions, definitions: readonly StepDefinitions[]) {
+    this.definitions = definitions;
     this.lesson = lesson;
     this.ends = ends;
     this.actions = actions;
@@ -344,7 +383,8 @@ class LessonPanel {
 
   private step(step: LessonStep, scene: Scene, place: LessonPosition): Child[] {
     const { question } = step;
-    const revealed = place.chosen !== null;
+    const revealed = place.chosen !== null && place.isPlaying !== true;
+    const { before = [], after = [] } = this.definitions[place.step] ?? {};
     const runName = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0]?.name : undefined;
     const choices = choiceOrder(step).map((at, letter) =>
       this.choice(renderText(question.choices[at] ?? '', scene), at, letter, question.right, place),
@@ -352,6 +392,7 @@ class LessonPanel {
     return [
       runName === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${translated(runName)}`),
       h('h3', {}, translated(step.title)),
+      newTerms(before),
       place.arrived
         ? h('p', {}, ...withDefinitions(renderText(step.text, scene)))
         : h('p', { class: 'lesson-waits', role: 'status' }, t`Waiting for ${translated(step.waits)} \u2026`),
@@ -361,7 +402,8 @@ class LessonPanel {
         h('legend', {}, renderText(question.prompt, scene)),
         ...choices,
       ),
-      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
+      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined, after) : null,
+      place.isPlaying === true ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`) : null,
       this.turn(place),
     ];
   }
@@ -371,9 +413,9 @@ class LessonPanel {
     at: number,
     letter: number,
     right: number,
-    { chosen }: LessonPosition,
+    { chosen, isPlaying }: LessonPosition,
   ): HTMLElement {
-    const state = chosen === null ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
+    const state = chosen === null || isPlaying === true ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
     const mark = { right: '\u2713', wrong: '\u2717', other: '', '': '' }[state];
     return h(
       'button',
@@ -389,8 +431,9 @@ class LessonPanel {
     );
   }
 
-  private turn({ step, chosen, arrived }: LessonPosition): HTMLElement {
-    const { goTo, choose } = this.actions;
+  private turn({ step, chosen, arrived, isPlaying = false }: LessonPosition): HTMLElement {
+    const { goTo, choose, skip } = this.actions;
+    const isAnswered = chosen !== null && !isPlaying;
     const last = step === this.lesson.steps.length - 1;
     return h(
       'div',
@@ -400,19 +443,19 @@ class LessonPanel {
         { type: 'button', class: 'plain', disabled: step === 0, onclick: () => goTo(step - 1) },
         t`\u2190 Back`,
       ),
-      chosen === null
-        ? h(
+      isAnswered
+        ? null
+        : h(
             'button',
-            { type: 'button', class: 'lesson-show', disabled: !arrived, onclick: () => choose(-1) },
-            t`Show me`,
-          )
-        : null,
+            { type: 'button', class: 'lesson-show', disabled: !arrived, onclick: () => (isPlaying ? skip() : choose(-1)) },
+            isPlaying ? t`Skip` : t`Show me`,
+          ),
       h(
         'button',
         {
           type: 'button',
-          class: chosen === null ? 'plain lesson-next' : 'primary lesson-next',
-          disabled: chosen === null,
+          class: isAnswered ? 'primary lesson-next' : 'plain lesson-next',
+          disabled: !isAnswered,
           onclick: () => goTo(step + 1),
         },
         last ? t`To the summary` : t`Next \u2192`,
@@ -449,6 +492,7 @@ class LessonPanel {
     const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
     return [
       h('h3', {}, t`What to remember`),
+      newTerms(this.definitions.at(-1)?.before ?? []),
       h('p', { class: 'lesson-home' }, ...withDefinitions(translated(lesson.end))),
       ...(lesson.plain === undefined ? this.nextSteps() : []),
       h(
@@ -505,11 +549,18 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
 function withDefinitions(text: string): Child[] {
   return text
     .replaceAll(' = ', '\u00a0=\u00a0')
-    .split(/\*(\p{L}[\p{L} ]*)\*/u)
+    .split(/\*(\p{L}[\p{L} -]*)\*/u)
     .map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
 }
 
-function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
+/** Renders the definitions of the terms that the following text is the first to use. */
+function newTerms(definitions: readonly string[]): Child {
+  if (definitions.length === 0) return null;
+  const items = definitions.map((text) => h('li', {}, ...withDefinitions(translated(text))));
+  return h('ul', { class: 'lesson-terms', 'aria-label': t`New terms` }, ...items);
+}
+
+function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean, definitions: readonly string[]): HTMLElement {
   const [right, skipped] = [chosen === step.question.right, chosen === -1];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
@@ -520,6 +571,7 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
     'div',
     { class: `lesson-answer ${right || skipped ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
+    newTerms(definitions),
     h('p', {}, ...withDefinitions(renderText(step.answer, scene))),
     isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${happened}`),
     checked(step, scene, isPlain),
@@ -542,7 +594,7 @@ function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLEl
 /** Returns the speaker notes: the step's text, the correct choice, the explanation and the next step. */
 function notesOf(
   { title, steps, end }: Lesson,
-  { step: at, chosen }: LessonPosition,
+  { step: at, chosen, isPlaying }: LessonPosition,
   scene: Scene | undefined,
 ): Child[] {
   const step = steps[at];
@@ -559,7 +611,7 @@ function notesOf(
       'p',
       {},
       h('mark', {}, `${letter}: ${renderText(choices[right] ?? '', scene)}`),
-      chosen === null ? t` (not shown yet)` : '',
+      chosen === null || isPlaying === true ? t` (not shown yet)` : '',
     ),
     paragraph(renderText(step.answer, scene)),
     h('p', {}, t`Next: ${translated(steps[at + 1]?.title ?? translatable('what to remember'))}`),

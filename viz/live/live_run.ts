@@ -10,6 +10,7 @@ import { columnsOf } from '../model/build_columns.ts';
 import { modelOfColumns, type RunModel } from '../model/run_model.ts';
 import { workerClass } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
+import { ViewHistory } from '../model/views.ts';
 import type {
   ForkPoint,
   LiveState,
@@ -74,6 +75,7 @@ export class LiveRun {
   errorMessage = '';
   private readonly simulator: Simulator;
   private readonly trace = new GrowingTrace();
+  private readonly views = new ViewHistory();
   private last: LiveState;
   private lastTurnMs = 0;
   private redrawnMs = 0;
@@ -87,6 +89,7 @@ export class LiveRun {
     this.nowNs = first.nowNs;
     this.over = first.over;
     this.trace.append(first.slice);
+    this.views.append(first.views);
     this.model = this.derive();
   }
 
@@ -211,6 +214,7 @@ export class LiveRun {
     this.nowNs = state.nowNs;
     this.over = state.over;
     this.trace.append(state.slice);
+    this.views.append(state.views);
     this.stale = true;
     if (performance.now() >= this.redrawnMs + this.pauseMs) this.redraw();
     if (state.over && this.running) this.pause();
@@ -227,7 +231,7 @@ export class LiveRun {
 
   private derive(): RunModel {
     this.stale = false;
-    return modelOfColumns(columnsOf(this.last.info, this.trace.columns()));
+    return { ...modelOfColumns(columnsOf(this.last.info, this.trace.columns())), views: this.views };
   }
 }
 

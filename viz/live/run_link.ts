@@ -18,27 +18,6 @@ const linkVersion = '1';
 /** The number of hex digits of the digest to put in a link. That is enough to detect a different run. */
 const digestDigits = 8;
 
-/**
- * Returns the inputs that reproduce a run. They include its fault schedule, so the nemesis does not run
- * again.
- */
-export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Required<RunSpec> {
-  const { members, clients, durationMs, bugs, load, knobs = {} } = options;
-  return {
-    scenario,
-    seed,
-    options: {
-      members,
-      clients,
-      durationMs,
-      knobs,
-      ...(bugs.length === 0 ? {} : { bugs }),
-      ...(load === undefined ? {} : { load }),
-    },
-    faultSchedule,
-  };
-}
-
 /** Returns the reason why the viewer cannot replay a run, or null if it can. */
 export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly string[]): string | null {
   if (known.length === 0)

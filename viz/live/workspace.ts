@@ -17,7 +17,8 @@ import { t } from '../model/text.ts';
 import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
-import { linkMismatch, runParams, specOf, whyNotRunnable } from './run_link.ts';
+import { linkMismatch, runParams, whyNotRunnable } from './run_link.ts';
+import { specOf } from '../model/run_source.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
 /** A finished run and the bytes of its trace file. */

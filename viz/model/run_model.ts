@@ -10,6 +10,7 @@ import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
+import type { ViewHistory } from './views.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { isEtcdMember, isMachine } from './lanes.ts';
 
@@ -53,6 +54,8 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
   readonly clients: readonly Lane[];
   readonly operations: OperationTable;
   readonly effects: Effects;
+  /** What the machines show on the stage. Only a run that the viewer simulated or replayed has this. */
+  readonly views?: ViewHistory;
 }
 
 /** Whether any machine of the run has a role, so that there can be leaders and elections. */

@@ -2,7 +2,7 @@
  * Obtains a run from an embedded trace, a URL or the simulator worker. The standalone viewer has no simulator
  * unless it was exported with one (panels/export_dialog.ts).
  */
-import type { Knobs } from '../../sim/trace/run_info.ts';
+import type { Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
 import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
@@ -62,6 +62,27 @@ export function liveOptions(params: URLSearchParams): LiveOptions {
     ...(clients === undefined ? {} : { clients }),
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(bugs === undefined ? {} : { bugs }),
+  };
+}
+
+/**
+ * Returns the inputs that reproduce a run. They include its fault schedule, so the nemesis does not run
+ * again.
+ */
+export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Required<RunSpec> {
+  const { members, clients, durationMs, bugs, load, knobs = {} } = options;
+  return {
+    scenario,
+    seed,
+    options: {
+      members,
+      clients,
+      durationMs,
+      knobs,
+      ...(bugs.length === 0 ? {} : { bugs }),
+      ...(load === undefined ? {} : { load }),
+    },
+    faultSchedule,
   };
 }
 

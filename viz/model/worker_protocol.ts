@@ -2,6 +2,7 @@
 import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
+import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
@@ -33,6 +34,8 @@ export interface LiveOptions {
 /** Request: run a scenario to completion. */
 export interface RunRequest extends RunSpec {
   readonly type: 'run';
+  /** Whether to record the machines' views for the stage (default false). */
+  readonly hasViews?: boolean;
 }
 
 /** Request: list the scenarios. */
@@ -124,6 +127,8 @@ interface RunProgress {
 interface RunResult {
   readonly type: 'result';
   readonly bytes: Uint8Array;
+  /** The machines' views, if the request asked for them. */
+  readonly views?: readonly ViewSample[];
 }
 
 /**
@@ -153,6 +158,8 @@ export interface TraceSlice {
 export interface LiveState {
   readonly type: 'state';
   readonly slice: TraceSlice;
+  /** The changes of the machines' views since the previous response. */
+  readonly views: readonly ViewSample[];
   /**
    * The same information as for a finished run, but without the results of the checks that run at the end.
    */

@@ -107,6 +107,8 @@ export function openRun(
       page: root.querySelector('.run') ?? root,
       announce,
       setStage: (cast, isShown) => stage((made) => made.set(cast, isShown)),
+      playStage: () => new Promise((done) => stage((made) => void made.playToEnd().then(done))),
+      skipStage: () => stage((made) => made.skipToEnd()),
       compareWith: (other, name) => compare.with(other, name),
     },
     close: () => {

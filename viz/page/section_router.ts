@@ -4,9 +4,9 @@ import { findLesson, lessons } from '../lessons/all_lessons.ts';
 import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
 import type { Progress } from '../model/load_protocol.ts';
-import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { linkParams, runLive } from '../model/run_source.ts';
+import { linkParams } from '../model/run_source.ts';
+import { simulateWithViews } from '../model/simulate_views.ts';
 import { reasonOf, t, translated } from '../model/text.ts';
 import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './dashboard.ts';
 import { attachBugPanel, fetchGallery, galleryPage } from './gallery.ts';
@@ -224,8 +224,7 @@ async function loadLesson({ runs }: Lesson, progress: Progress): Promise<readonl
     const report: Progress = (text) => progress(runs.length > 1 ? `${translated(name)}: ${text}` : text);
     const options = bugs === undefined ? {} : { bugs };
     // Use one worker at a time. A second would not be faster on a small machine.
-    const bytes = await runLive({ scenario, seed, options }, report); // oxlint-disable-line no-await-in-loop
-    models.push(await readRunFile(bytes, report)); // oxlint-disable-line no-await-in-loop
+    models.push(await simulateWithViews({ scenario, seed, options }, report)); // oxlint-disable-line no-await-in-loop
   }
   return models;
 }

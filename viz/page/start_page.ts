@@ -1,6 +1,6 @@
 /** The start page, shown when no run is open. Loaded on demand. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
-import { phoneShape, Ring } from '../drawing/ring.ts';
+import { Ring } from '../drawing/ring.ts';
 import { palettes } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
@@ -203,12 +203,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
   const go = h('button', { type: 'button', class: 'plain', onclick: () => (isPlaying = !isPlaying) });
   const draw = (): void => {
     const palette = palettes[document.documentElement.dataset['theme'] === 'dark' ? 'dark' : 'light'];
-    new Ring(picture, live.model, atNs, {
-      palette,
-      isUpright: false,
-      plain: 'glance',
-      phone: phoneShape(picture),
-    }).draw();
+    new Ring(picture, live.model, atNs, { palette, plain: 'glance' }).draw();
     news.textContent = newsAt(live.model, atNs, 'glance');
   };
   const turn = (nowMs: number): void => {

@@ -13,16 +13,22 @@ import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { button, h, svg } from '../drawing/dom.ts';
-import { isShown, phoneShape, type BeginnerLevel, plainResponse, plainCall, Ring } from '../drawing/ring.ts';
+import { Ring, type RingView } from '../drawing/ring.ts';
+import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
+import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
+import { isShown } from '../drawing/ring_network.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
+import type { Flag } from '../model/flags.ts';
 import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkParams } from '../model/run_source.ts';
+import { replayViews } from '../model/simulate_views.ts';
 import { translatable, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
+import type { ViewHistory } from '../model/views.ts';
 import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */
@@ -73,15 +79,10 @@ export function advancePlayback(
 
 /**
  * Returns the headline above the animation at `atNs`: the latest fault, candidacy or election, or in a
- * beginner lesson (`plain`) the latest notable event. `isQuestionOpen` hides what would give away a lesson's
- * answer: violations, goals and a crash's effect on the disk.
+ * beginner lesson (`plain`) the latest notable event. In a lesson's `step`, it is the step's title until
+ * something happens, and it never gives away the answer to an open question.
  */
-export function newsAt(
-  model: RunModel,
-  atNs: number,
-  plain: BeginnerLevel | null,
-  isQuestionOpen = false,
-): string {
+export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | null, step?: StageStep): string {
   if (plain !== null) {
     for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
       const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
@@ -89,20 +90,28 @@ export function newsAt(
     }
     return t`The machines start`;
   }
-  const flag = model.flags.findLast(
-    (each) => each.atNs <= atNs && !(isQuestionOpen && (each.kind === 'violation' || each.kind === 'goal')),
-  );
+  const flag = model.flags.findLast((each) => each.atNs <= atNs && (step === undefined || concerns(model, step, each)));
+  // The long description of a crash says what happened to the disk, which is a lesson of its own.
   const description =
-    isQuestionOpen && flag?.shortDescription?.messageId === 'fault/crash-short'
+    step !== undefined && flag?.shortDescription?.messageId === 'fault/crash-short'
       ? flag.shortDescription
       : flag?.description;
   const { campaign, leader } = model.rare.get(-1) ?? {};
   const event = Math.max(
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
+  const latestNs = model.trace.timesNs[Math.max(event, flag?.event ?? -1)] ?? -1;
+  if (step !== undefined && latestNs < step.sinceNs) return step.title;
   return event > (flag?.event ?? -1)
     ? describeTraceEvent(model, event)
     : translatedMessage(description) || translated(flag?.label ?? translatable('The machines start.'));
+}
+
+/** Whether a flag belongs in a step's headline. A fault of a client that the step is not about does not. */
+function concerns({ trace, clients }: RunModel, step: StageStep, { kind, event }: Flag): boolean {
+  if (kind === 'violation' || kind === 'goal') return kind === 'violation' && !step.isOpen;
+  const { member } = fieldsOf(trace.text(event, 0));
+  return !clients.some(({ id, name }) => id === member && !step.clients.includes(name));
 }
 
 /** Describes an event for beginners. Returns '' for an unimportant one. */
@@ -160,9 +169,17 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
 }
 
-/** A lesson's question that the learner has not answered yet. */
-interface OpenQuestion {
-  readonly stopsBefore?: boolean;
+/** What the stage needs to know of a lesson's current step. */
+export interface StageStep {
+  readonly title: string;
+  /** Whether the learner has yet to answer its question. */
+  readonly isOpen: boolean;
+  readonly stopsBefore: boolean;
+  /** When its animation starts. */
+  readonly sinceNs: number;
+  /** The names of the clients that it is about. */
+  readonly clients: readonly string[];
+  readonly focus: StageFocus | undefined;
 }
 
 /**
@@ -170,10 +187,10 @@ interface OpenQuestion {
  * sets `stopsBefore`. It also does so for a message delivery, whose effects have the same timestamp and often
  * give away the answer.
  */
-export function restNs({ trace }: RunModel, event: number, openQuestion: OpenQuestion | undefined): number {
+export function restNs({ trace }: RunModel, event: number, step: StageStep | undefined): number {
   return (
     (trace.timesNs[event] as number) -
-    Number(trace.kinds[event] === Kind.deliver || openQuestion?.stopsBefore === true)
+    Number(trace.kinds[event] === Kind.deliver || (step?.isOpen === true && step.stopsBefore))
   );
 }
 
@@ -182,7 +199,8 @@ export interface StageSetup {
   readonly plain: BeginnerLevel | null;
   /** A second run to show next to the first, and the names of both. */
   readonly pair: { readonly second: Session; readonly names: readonly string[] } | null;
-  readonly openQuestion: () => OpenQuestion | undefined;
+  /** Returns the current step, or undefined once the lesson shows the whole run. */
+  readonly step: () => StageStep | undefined;
 }
 
 /**
@@ -285,7 +303,11 @@ export class Stage {
   });
   private plain: BeginnerLevel | null = null;
   private pair: StageSetup['pair'] = null;
-  private openQuestion: StageSetup['openQuestion'] = () => undefined;
+  private lessonStep: StageSetup['step'] = () => undefined;
+  /** The views of a run that came without any, once a replay has recorded them. */
+  private replayed: { readonly of: RunModel; views: ViewHistory | null } | null = null;
+  /** Called once, when playback reaches its end or the stage is closed. */
+  private onArrival: (() => void) | null = null;
   private readonly pictures = h('div', { class: 'ring-pictures' }, h('figure', {}, this.picture));
   private readonly otherPicture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
   private hurry = 1;
@@ -340,8 +362,8 @@ export class Stage {
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
-  set({ plain, pair, openQuestion }: StageSetup, isWanted: boolean): void {
-    this.openQuestion = openQuestion;
+  set({ plain, pair, step }: StageSetup, isWanted: boolean): void {
+    this.lessonStep = step;
     this.plain = plain;
     this.pair = pair;
     if (pair !== null) {
@@ -367,6 +389,7 @@ export class Stage {
     host.lanes.closest('.run')?.classList.toggle('on-stage', !element.isConnected);
     if (element.isConnected) {
       element.remove();
+      this.arrive();
       if (document.activeElement === document.body) host.lanes.querySelector<HTMLElement>('.stage')?.focus();
       if (!this.isInLesson)
         session.reveal(Math.max(0, lowerBound(session.model.trace.timesNs, this.atNs) - 1));
@@ -374,6 +397,7 @@ export class Stage {
     }
     host.lanes.after(element);
     host.live?.pause();
+    this.replay();
     this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
     // An embedded viewer must not steal the focus from its host page.
     if (this.params.has('embed')) element.closest('.run')?.classList.add('embedded');
@@ -384,6 +408,47 @@ export class Stage {
     else this.follow();
   }
 
+  /** Records the machines' views of a run that was opened without them, if the viewer can replay it. */
+  private replay(): void {
+    const { model } = this.session;
+    if (model.views !== undefined || this.replayed?.of === model) return;
+    const replayed: Stage['replayed'] = { of: model, views: null };
+    this.replayed = replayed;
+    this.element.setAttribute('aria-busy', 'true');
+    void replayViews(model).then((views) => {
+      replayed.views = views;
+      this.element.removeAttribute('aria-busy');
+      this.draw();
+    });
+  }
+
+  /** The run that is drawn, with its views. */
+  private get model(): RunModel {
+    const [{ model }, { replayed }] = [this.session, this];
+    return replayed?.of === model && replayed.views !== null ? { ...model, views: replayed.views } : model;
+  }
+
+  /** Plays up to a lesson's selected event, and resolves when playback is there or the stage is closed. */
+  playToEnd(): Promise<void> {
+    this.arrive();
+    if (!this.element.isConnected) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.onArrival = resolve;
+      if (this.atNs === this.endNs) this.restAt(this.atNs);
+      else this.follow();
+    });
+  }
+
+  /** Jumps to the end of what may be shown. */
+  skipToEnd(): void {
+    this.restAt(this.endNs);
+  }
+
+  private arrive(): void {
+    this.onArrival?.();
+    this.onArrival = null;
+  }
+
   /** Closes the animation and shows the event table, which is available only in the timeline view. */
   private leaveForTable(): void {
     this.toggle();
@@ -392,18 +457,17 @@ export class Stage {
 
   private async share(): Promise<void> {
     this.play(false);
-    const { session, theme, plain, endNs } = this;
-    const [{ model }, atNs, speed] = [session, Math.ceil(this.atNs), Number(this.speed.value)];
+    const { model, plain, endNs } = this;
+    const [atNs, speed] = [Math.ceil(this.atNs), Number(this.speed.value)];
     try {
       const [{ openSharing }, address] = await Promise.all([import('./stage_share.ts'), this.host.address()]);
       const film = {
         model,
-        plain,
+        view: this.view,
         atNs,
         endNs,
-        palette: palettes[theme.name],
         link: address === null ? null : this.linkTo(address, atNs),
-        newsAt: (ns: number) => newsAt(model, ns, plain, this.openQuestion() !== undefined),
+        newsAt: (ns: number) => newsAt(model, ns, plain, this.lessonStep()),
         after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
       openSharing(film, this.element);
@@ -427,7 +491,7 @@ export class Stage {
   private get endNs(): number {
     const [{ model, selected }, { window }] = [this.looking, this.session];
     if (!this.isInLesson) return model.durationNs;
-    return selected < 0 ? window.startNs : restNs(model, selected, this.openQuestion());
+    return selected < 0 ? window.startNs : restNs(model, selected, this.lessonStep());
   }
 
   /**
@@ -466,6 +530,7 @@ export class Stage {
     if (isPlaying && this.host.live === null && this.atNs >= this.endNs)
       this.atNs = this.session.window.startNs;
     this.turn(performance.now());
+    if (!isPlaying && this.atNs >= this.endNs) this.arrive();
   }
 
   private turn(lastMs: number): void {
@@ -484,28 +549,19 @@ export class Stage {
     });
   }
 
+  private get view(): RingView {
+    const { focus, clients } = this.lessonStep() ?? {};
+    return { palette: palettes[this.theme.name], plain: this.plain, focus, clients };
+  }
+
   private draw(): void {
-    const {
-      picture,
-      atNs,
-      session: { model },
-    } = this;
+    const { picture, atNs, plain, pair, looking, pictures, view } = this;
     if (!picture.isConnected) return;
-    const { plain } = this;
-    const { pair, looking, pictures } = this;
-    if (pair !== null) pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
-    // In a drawing area that is taller than this ratio, the ring of machines can be larger if the Raft logs
-    // go below it instead of next to it.
-    const isUpright = picture.clientHeight > 0.85 * picture.clientWidth;
-    const view = { palette: palettes[this.theme.name], isUpright, plain, hasLogs: pair === null };
-    new Ring(picture, model, atNs, { ...view, phone: phoneShape(picture) }).draw();
-    if (pair !== null) {
-      new Ring(this.otherPicture, pair.second.model, atNs, {
-        ...view,
-        phone: phoneShape(this.otherPicture),
-      }).draw();
-    }
-    const news = newsAt(looking.model, atNs, plain, this.openQuestion() !== undefined);
+    const side = looking === this.session ? 'first' : 'second';
+    if (pair !== null && pictures.dataset['looking'] !== side) pictures.dataset['looking'] = side;
+    new Ring(picture, this.model, atNs, view).draw();
+    if (pair !== null) new Ring(this.otherPicture, pair.second.model, atNs, view).draw();
+    const news = newsAt(looking.model, atNs, plain, this.lessonStep());
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = formatVirtualTime(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });

@@ -9,7 +9,7 @@
 import { generate } from 'lean-qr/nano';
 import { GifWriter } from 'omggif';
 import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
-import { type BeginnerLevel, Ring } from '../drawing/ring.ts';
+import { Ring, type RingView } from '../drawing/ring.ts';
 import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t } from '../model/text.ts';
@@ -18,8 +18,7 @@ import { type Picture, pngOf } from './svg_picture.ts';
 /** The state of the cluster animation at the moment when the user shares it. */
 export interface Film {
   readonly model: RunModel;
-  readonly palette: Palette;
-  readonly plain: BeginnerLevel | null;
+  readonly view: RingView;
   readonly atNs: number;
   /** The latest virtual time that a shared picture or clip may show. */
   readonly endNs: number;
@@ -149,10 +148,16 @@ const width = 880;
 const height = 540;
 const newsHeight = 52;
 
-/** Renders the stage and its headline as a self-contained SVG. */
-function pictureAt({ model, palette, plain, newsAt }: Film, atNs: number): Picture {
-  const ring = svg('svg', { y: newsHeight, width, height: height - newsHeight - 6 }) as SVGSVGElement;
-  new Ring(ring, model, atNs, { palette, plain, isUpright: false }).draw();
+const ringSize = { width: width - 24, height: height - newsHeight - 8 };
+const newRing = (): SVGSVGElement => svg('svg', { x: 12, y: newsHeight, ...ringSize }) as SVGSVGElement;
+
+/**
+ * Renders the stage and its headline as a self-contained SVG. The frames of a clip share one `ring`, in which the
+ * machines move with the clip's time `nowMs`.
+ */
+function pictureAt({ model, view, newsAt }: Film, atNs: number, ring = newRing(), nowMs = 0): Picture {
+  const { palette } = view;
+  new Ring(ring, model, atNs, { ...view, offscreen: { ...ringSize, nowMs } }).draw();
   const message = newsAt(atNs);
   const size = Math.min(22, (1.5 * width) / message.length);
   const news = svg('text', { x: width / 2, y: 36, fill: palette.ink, 'font-size': size, 'font-weight': 600 });
@@ -204,14 +209,15 @@ async function gifOf(
 ): Promise<Blob> {
   const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
   if (context === null) throw new Error(t`this browser does not support canvas drawing`);
-  const colors = new Colors(film.palette);
+  const colors = new Colors(film.view.palette);
+  const ring = newRing();
   const bytes: number[] = [];
   const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });
   const shown = new Uint8Array(width * height).fill(transparent);
   for (const [number, atNs] of frames.entries()) {
     progress(number + 1, frames.length);
     const image = new Image();
-    image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(film, atNs).text)}`;
+    image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(film, atNs, ring, number * frameMs).text)}`;
     await image.decode(); // oxlint-disable-line no-await-in-loop -- each frame depends on the previous one
     context.drawImage(image, 0, 0);
     const pixels = new Uint32Array(context.getImageData(0, 0, width, height).data.buffer);
@@ -253,14 +259,14 @@ class Colors {
   private readonly all: readonly Rgb[];
   private readonly known = new Map<number, number>();
 
-  constructor({ background, ink, muted, line, fault, faultText, groups, terms }: Palette) {
+  constructor({ background, ink, muted, faint, stripe, fault, faultText, groups, terms }: Palette) {
     const blends = (color: string, under: string, shares: readonly number[]): Rgb[] => {
       const [[r, g, b], [r0, g0, b0]] = [rgbOf(color), rgbOf(under)];
       return shares.map((share) => [r0 + (r - r0) * share, g0 + (g - g0) * share, b0 + (b - b0) * share]);
     };
     this.all = [
       rgbOf(background),
-      ...[ink, muted, line, fault, faultText, ...groups, ...terms].flatMap((color) =>
+      ...[ink, muted, faint, stripe, fault, faultText, ...groups, ...terms].flatMap((color) =>
         blends(color, background, [0.12, 0.4, 0.7, 1]),
       ),
       ...[...groups, ...terms].flatMap((color) => blends(inkOn(color), color, [0.35, 0.7, 1])),

@@ -5,6 +5,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { ViewRecorder } from '../../sim/run/view_recorder.ts';
 import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
@@ -25,6 +26,7 @@ const stepEventsMax = 100_000;
 export class LiveSession {
   private readonly request: RunRequest;
   private readonly run: Run;
+  private readonly views: ViewRecorder;
   private readonly cutter: SliceCutter;
   private readonly endNs: number;
   private nowNs = 0;
@@ -48,6 +50,7 @@ export class LiveSession {
         ),
       );
     this.run = openRun(request);
+    this.views = new ViewRecorder(this.run.world);
     this.cutter = new SliceCutter(this.run.trace);
     if (fork !== null) this.leave(fork);
   }
@@ -128,6 +131,7 @@ export class LiveSession {
     return {
       type: 'state',
       slice: this.cutter.next(),
+      views: this.views.take(),
       info: this.run.infoSoFar(),
       nowNs: this.nowNs,
       over: this.over,

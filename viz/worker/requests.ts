@@ -10,7 +10,9 @@ import { describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_
 import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import { explainRun } from '../../sim/explain/explain.ts';
-import { type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { ViewRecorder } from '../../sim/run/view_recorder.ts';
+import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { isEtcdService } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
@@ -122,6 +124,13 @@ function checkedLoad(load: NonNullable<LiveOptions['load']>): NonNullable<LiveOp
       }),
     );
   return load;
+}
+
+/** Runs a scenario to its end, and records the machines' views for the stage. */
+export function runWithViews(request: RunRequest): { file: RunFile; views: readonly ViewSample[] } {
+  const run = openRun(request);
+  const recorder = new ViewRecorder(run.world);
+  return { file: run.close(), views: recorder.take() };
 }
 
 interface NearestPassingRun {

@@ -15,6 +15,7 @@ import {
   galleryForPage,
   nearestPassing,
   requestOf,
+  runWithViews,
   viewerScenarios,
 } from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
@@ -127,6 +128,11 @@ function postResult(file: RunFile): void {
 
 function run(spec: RunRequest): void {
   const request = requestOf(spec);
+  if (spec.hasViews === true) {
+    const { file, views } = runWithViews(request);
+    const bytes = encodeRunFile(explained(request, file));
+    return post({ type: 'result', bytes, views }, [bytes.buffer]);
+  }
   const file = runScenario(request, (nowNs, endNs) => {
     post({ type: 'progress', virtualMs: nowNs / 1e6, durationMs: endNs / 1e6, events: 0 });
   });

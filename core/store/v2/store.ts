@@ -68,6 +68,11 @@ export class V2Store {
     return this.formatVersion;
   }
 
+  /** The oldest index that a watch can start at. */
+  get historyStartIndex(): number {
+    return this.hub.history.startIndex;
+  }
+
   get watcherCount(): number {
     return this.hub.count;
   }

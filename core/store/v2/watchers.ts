@@ -191,7 +191,8 @@ export class EventHistory {
   private size = 0;
   private front = 0;
   private back = 0;
-  private startIndex = 0;
+  /** The index of the oldest event. */
+  startIndex = 0;
   private lastIndex = 0;
   private bytes = 0;
 

@@ -70,6 +70,20 @@ export type {
   StepBase,
   ViolationStep,
 } from '../../trace/explanation.ts';
+export type {
+  CopyView,
+  Countdown,
+  HistoryView,
+  LeaseView,
+  LogEntryView,
+  LogView,
+  MachineView,
+  QuotaView,
+  RangeView,
+  Suspicion,
+  VoteCount,
+  WatchView,
+} from '../../trace/machine_view.ts';
 export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
 export type { ArbitraryValue, InputArbitrary } from '../../run/input.ts';
 export { ProgramError } from '../../run/datagrams.ts';

@@ -21,6 +21,8 @@ import {
   type Runtime,
 } from '../../run/process.ts';
 import type { AnyService, Service } from '../../run/service.ts';
+import { checkView } from '../../run/view_recorder.ts';
+import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOf } from './files.ts';
 
@@ -39,6 +41,12 @@ export interface Program {
    * never. If the response is undefined, the checker's model sees null.
    */
   onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
+  /**
+   * Returns what the viewer's stage draws of this machine, such as its data, timer and log. Only the viewer
+   * calls it, after each of the machine's events. It must not change anything. If it returns anything but a
+   * `MachineView`, the viewer stops with a UsageError.
+   */
+  inspect?(): MachineView;
 }
 
 /** A machine, as its program sees it. */
@@ -240,9 +248,18 @@ function callbackRuntime<Running extends Program>(
         onMessage: (message, from) =>
           program.onMessage?.(message, group.indexOf(from) + 1, host.world.nameOf(from)),
         ...(program.onRequest !== undefined && { onRequest: program.onRequest.bind(program) }),
+        ...(program.inspect !== undefined && {
+          inspect: () => renumbered(checkView(program.inspect?.(), host.name), group),
+        }),
       };
     },
   };
+}
+
+/** Converts the member numbers in a view from the group's to the simulation's. */
+function renumbered(view: MachineView, group: readonly number[]): MachineView {
+  const suspicions = view.suspicions?.map((each) => ({ ...each, member: group[each.member - 1] ?? 0 }));
+  return { ...view, suspicions };
 }
 
 /** In a replay that captures source lines, attributes the program's messages, logs and writes to their lines. */
@@ -258,7 +275,7 @@ function withSourceLines(machine: Machine, { world: { recorder } }: ProcessHost)
 }
 
 const aHandler = z.custom((value) => typeof value === 'function', 'a function').optional();
-const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler });
+const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler, inspect: aHandler });
 
 /**
  * Validates the handlers that a program returned. The object may have any other properties, so the only

@@ -44,6 +44,7 @@ import type { AuthInfo } from '../../../core/store/auth/tokens.ts';
 import { type V2ReadResult, readV2, type V2Request } from '../../../core/store/v2/request.ts';
 import { type DiskObserver, VirtualMachine } from '../../run/machine.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
+import type { MachineView } from '../../trace/machine_view.ts';
 import type { CrashOutcome, SyncCompletion } from '../../world/disk/disk.ts';
 import type { RandomStream } from '../../world/random.ts';
 import {
@@ -57,6 +58,7 @@ import type { TokenHolder } from './backend_invariants.ts';
 import { ArmedFailpoints } from './failpoints.ts';
 import { inSnapshot } from './invariants.ts';
 import { memberSettingsOf } from './knobs.ts';
+import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import type { RequestEnvelope, Transport } from './transport.ts';
@@ -120,6 +122,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
   private observation: Observation;
+  private viewer: MemberViewer | null = null;
   /** The requests that have no response yet, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
   readonly openV2Calls = new Map<RequestId, OpenV2Call>();
@@ -197,6 +200,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   get tokenHolders(): readonly TokenHolder[] {
     return this.tokens?.holders ?? [];
+  }
+
+  override inspect(): MachineView | null {
+    if (this.member === null) return null;
+    this.viewer ??= new MemberViewer(this.config);
+    const watches = this.transport.watches.servedBy(this.number);
+    return this.viewer.viewOf(this.member, this.clock.nowNs() / nsPerMs, watches);
   }
 
   requireMember(): Member {

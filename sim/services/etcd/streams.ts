@@ -7,6 +7,7 @@ import type { ByteString } from '../../../core/base/bytes.ts';
 import { requestId, type RequestId } from '../../../core/base/ids.ts';
 import type { PeerResponse, PeerCall } from '../../../core/server/ports.ts';
 import { Kind } from '../../trace/kinds.ts';
+import type { WatchView } from '../../trace/machine_view.ts';
 import { otherTraffic } from '../../world/network.ts';
 import { peerCallTimeoutNs, streamTimeoutNs } from './limits.ts';
 import { Ev, type World } from './world.ts';
@@ -31,6 +32,8 @@ interface Stream {
   /** The arrival time of the last frame in each direction, which keeps frames in order. */
   lastToMemberNs: number;
   lastToClientNs: number;
+  /** The revision of the last event that the member sent. */
+  revision: number | undefined;
 }
 
 /**
@@ -54,7 +57,7 @@ export class WatchTransport {
   /** Opens a stream to a member and returns its id. */
   open(client: number, member: number, window: number, token: ByteString | undefined): number {
     const stream = this.allocateId();
-    this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0 });
+    this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0, revision: undefined });
     this.toMember(stream, { kind: 'open', window, token });
     return stream;
   }
@@ -79,6 +82,8 @@ export class WatchTransport {
     else {
       stream.lastToClientNs = Math.max(stream.lastToClientNs, atNs);
       this.schedule(stream.lastToClientNs, stream.client, id, frame);
+      if (frame.kind === 'response')
+        stream.revision = frame.response.events.at(-1)?.kv.mod_revision ?? stream.revision;
       if (frame.kind === 'closed') this.streams.delete(id);
     }
   }
@@ -111,6 +116,14 @@ export class WatchTransport {
   private schedule(atNs: number, target: number, stream: number, frame: StreamFrame): void {
     const envelope: StreamEnvelope = { stream, frame };
     this.world.scheduler.schedule(atNs, Ev.stream, target, 0, 0, envelope);
+  }
+
+  /** Returns a member's open streams, for the viewer. */
+  servedBy(member: number): WatchView[] {
+    const { machines } = this.world.shared.sizes;
+    return [...this.streams.values()]
+      .filter((stream) => stream.member === member)
+      .map(({ client, revision }) => ({ client: client - machines, revision }));
   }
 
   /** Breaks all streams between a client and a member. */

@@ -1,7 +1,8 @@
 import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runScenario } from '../../../sim/run/run.ts';
 import type { Lesson } from '../../../viz/lessons/lesson.ts';
+import { ViewHistory } from '../../../viz/model/views.ts';
+import { runWithViews } from '../../../viz/worker/requests.ts';
 import { modelOf } from '../page_model.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 
@@ -14,7 +15,8 @@ export function simulateRuns({ runs }: Lesson): readonly RunModel[] {
     runs.map(({ scenario: name, seed, bugs = [] }) => {
       const scenario = findScenario(name);
       if (scenario === undefined) throw new Error(`there is no scenario ${name}`);
-      return modelOf(runScenario({ scenario, seed, bugs: bugs.filter(isBugId) }));
+      const { file, views } = runWithViews({ scenario, seed, bugs: bugs.filter(isBugId) });
+      return { ...modelOf(file), views: new ViewHistory(views) };
     });
   made.set(runs, models);
   return models;

@@ -1,0 +1,258 @@
+/**
+ * The stage's drawing surface. A frame is collected as plain shapes in layers, and `commit` then changes only
+ * the SVG attributes that differ from the previous frame. All styling is in attributes, so the SVG can be
+ * exported as it is.
+ *
+ * Labels never overlap. Text is measured and shortened to fit its place, and a label without a fixed place
+ * (`float`) takes the first position that is still free, or is left out.
+ */
+import { svg } from './dom.ts';
+import { type Palette, rgbOf } from './theme.ts';
+
+export interface Point {
+  readonly x: number;
+  readonly y: number;
+}
+
+/** A rectangle, by its top left corner. */
+export interface Box extends Point {
+  readonly width: number;
+  readonly height: number;
+}
+
+export type Attributes = Readonly<Record<string, string | number>>;
+
+/** The layers from the bottom up, with the element that each holds. A layer is the group `.ring-NAME`. */
+const layerTags = {
+  sides: 'rect',
+  links: 'line',
+  grips: 'line',
+  trails: 'path',
+  walls: 'path',
+  messages: 'path',
+  timers: 'circle',
+  machines: 'circle',
+  clients: 'rect',
+  logs: 'rect',
+  bars: 'rect',
+  chips: 'rect',
+  pips: 'circle',
+  labels: 'text',
+} as const;
+
+type Layer = keyof typeof layerTags;
+
+export interface TextStyle {
+  readonly size: number;
+  readonly fill?: string;
+  readonly weight?: number;
+  readonly anchor?: 'start' | 'end';
+  /** Longer text is shortened with an ellipsis. */
+  readonly widthMax?: number;
+}
+
+/** A short text in a rounded box. */
+export interface Chip {
+  readonly text: string;
+  readonly fill: string;
+  readonly stroke: string;
+  readonly ink?: string;
+  readonly isDashed?: boolean;
+}
+
+/** Returns the opaque colour that `color` gives at this opacity on the background. */
+export function tint({ background }: Palette, color: string, share = 0.12): string {
+  const under = rgbOf(background);
+  const channels = rgbOf(color).map((channel, at) => {
+    const base = under[at] as number;
+    return Math.round(base + (channel - base) * share);
+  });
+  return `rgb(${channels.join(' ')})`;
+}
+
+export function boxAround({ x, y }: Point, width: number, height: number): Box {
+  return { x: x - width / 2, y: y - height / 2, width, height };
+}
+
+const overlaps = (a: Box, b: Box): boolean =>
+  a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+
+const chipPadding = 6;
+const chipWeight = 600;
+
+export class RingCanvas {
+  readonly palette: Palette;
+  readonly width: number;
+  readonly height: number;
+  /** Whether there is so little room that everything is drawn at its smallest legible size. */
+  readonly isSmall: boolean;
+  /** The usual font size. */
+  readonly font: number;
+  private readonly shapes = new Map<Layer, Attributes[]>();
+  private readonly boxes: Box[] = [];
+  private readonly discs: (Point & { readonly radius: number })[] = [];
+
+  constructor(palette: Palette, width: number, height: number) {
+    this.palette = palette;
+    this.width = width;
+    this.height = height;
+    this.isSmall = width < 420 || height < 380;
+    this.font = this.isSmall ? 11 : 14;
+  }
+
+  add(layer: Layer, shape: Attributes): void {
+    const shapes = this.shapes.get(layer) ?? [];
+    this.shapes.set(layer, shapes);
+    shapes.push(shape);
+  }
+
+  /** Keeps floating labels out of a rectangle. */
+  reserve(box: Box): void {
+    this.boxes.push(box);
+  }
+
+  reserveDisc(centre: Point, radius: number): void {
+    this.discs.push({ ...centre, radius });
+  }
+
+  /** Whether a rectangle is inside the picture and touches nothing that was reserved. */
+  isFree(box: Box): boolean {
+    const { x, y, width, height } = box;
+    if (x < 0 || y < 0 || x + width > this.width || y + height > this.height) return false;
+    const touches = (disc: (typeof this.discs)[number]): boolean =>
+      Math.hypot(
+        Math.max(x - disc.x, 0, disc.x - x - width),
+        Math.max(y - disc.y, 0, disc.y - y - height),
+      ) < disc.radius;
+    return !this.boxes.some((other) => overlaps(box, other)) && !this.discs.some(touches);
+  }
+
+  /** Writes one line, centred vertically on `y`. Returns its width. */
+  write(text: string, { x, y }: Point, { size, fill, weight = 500, anchor, widthMax }: TextStyle): number {
+    const content = shortened(text, size, weight, widthMax);
+    if (content === '') return 0;
+    this.add('labels', {
+      content,
+      x,
+      y: y + 0.35 * size,
+      fill: fill ?? this.palette.ink,
+      'font-size': size,
+      'font-weight': weight,
+      ...(anchor !== undefined && { 'text-anchor': anchor }),
+    });
+    return textWidth(content, size, weight);
+  }
+
+  chipWidth(text: string, size: number): number {
+    return textWidth(text, size, chipWeight) + 2 * chipPadding;
+  }
+
+  /** Draws a chip in a box, and reserves the box. */
+  chip({ text, fill, stroke, ink, isDashed }: Chip, box: Box, size: number): void {
+    const dashes = isDashed === true && { 'stroke-dasharray': '3 3' };
+    this.add('chips', { ...box, rx: Math.min(8, box.height / 2.5), fill, stroke, 'stroke-width': 1.5, ...dashes });
+    const centre = { x: box.x + box.width / 2, y: box.y + box.height / 2 };
+    const widthMax = box.width - chipPadding;
+    this.write(text, centre, { size, weight: chipWeight, fill: ink ?? this.palette.ink, widthMax });
+    this.reserve(box);
+  }
+
+  /**
+   * Draws a chip next to one of the points, if there is room. It tries the direction `aside` (a unit vector)
+   * first, and then the opposite one.
+   */
+  float(chip: Chip, points: readonly Point[], aside: Point): void {
+    const size = this.isSmall ? 11 : 13;
+    const [width, height] = [Math.min(11 * size, this.chipWidth(chip.text, size)), size + 7];
+    const distance = 8 + (Math.abs(aside.x) * width + Math.abs(aside.y) * height) / 2;
+    for (const { x, y } of points) {
+      for (const away of [distance, -distance]) {
+        const centre = { x: x + aside.x * away, y: y + aside.y * away };
+        if (this.isFree(boxAround(centre, width + 2, height + 2)))
+          return this.chip(chip, boxAround(centre, width, height), size);
+      }
+    }
+  }
+
+  /** Makes the element show this frame. */
+  commit(element: SVGSVGElement): void {
+    const viewBox = `0 0 ${Math.round(this.width)} ${Math.round(this.height)}`;
+    assign(element, { viewBox, 'stroke-linecap': 'round', 'stroke-linejoin': 'round', 'text-anchor': 'middle' });
+    Object.entries(layerTags).forEach(([layer, tag], at) => {
+      const group = element.children[at] ?? element.appendChild(svg('g', { class: `ring-${layer}` }));
+      const shapes = this.shapes.get(layer as Layer) ?? [];
+      const children = [...group.children];
+      const elements = tag === 'text' ? matchByPosition(children, shapes) : children;
+      shapes.forEach((shape, index) => assign(elements[index] ?? group.appendChild(svg(tag, {})), shape));
+      for (const unused of elements.slice(shapes.length)) unused?.remove();
+    });
+  }
+}
+
+/** The attributes that each element was last given. Comparing with them is cheaper than reading the DOM. */
+const assigned = new WeakMap<Element, Attributes>();
+
+/** Sets the attributes that changed, because any write causes a relayout. `content` is the element's text. */
+function assign(element: Element, attributes: Attributes): void {
+  const before = assigned.get(element) ?? {};
+  for (const key in before) if (!(key in attributes)) element.removeAttribute(key);
+  for (const key in attributes) {
+    const value = attributes[key] as string | number;
+    if (value === before[key]) continue;
+    if (key === 'content') element.textContent = String(value);
+    else element.setAttribute(key, typeof value === 'number' ? String(Math.round(value * 1000) / 1000) : value);
+  }
+  assigned.set(element, attributes);
+}
+
+/**
+ * Orders text elements so that each shape gets the element that is already at its position, because laying out
+ * text is expensive. The elements that are left over come last.
+ */
+function matchByPosition(children: readonly Element[], shapes: readonly Attributes[]): (Element | undefined)[] {
+  const keyOf = ({ x, y }: Attributes = {}): string => `${x} ${y}`;
+  const byPosition = new Map(children.map((child) => [keyOf(assigned.get(child)), child]));
+  const spare = new Set(children);
+  const matched = shapes.map((shape) => {
+    const child = byPosition.get(keyOf(shape));
+    return child !== undefined && spare.delete(child) ? child : undefined;
+  });
+  const rest = [...spare];
+  return [...matched.map((child) => child ?? rest.pop()), ...rest];
+}
+
+// --- Measuring text
+
+const measuredSize = 100;
+const widthsMax = 5000;
+const widths = new Map<string, number>();
+let ruler: { readonly context: CanvasRenderingContext2D | null; readonly family: string } | null = null;
+
+export function textWidth(text: string, size: number, weight = 500): number {
+  // The page uses tabular digits, which are all as wide as a zero.
+  const sample = text.replaceAll(/\d/g, '0');
+  const key = `${weight} ${sample}`;
+  let width = widths.get(key);
+  if (width === undefined) {
+    ruler ??= {
+      context: document.createElement('canvas').getContext('2d'),
+      family: getComputedStyle(document.body).fontFamily,
+    };
+    const { context, family } = ruler;
+    if (context !== null) context.font = `${weight} ${measuredSize}px ${family}`;
+    width = context?.measureText(sample).width ?? 0.7 * measuredSize * sample.length;
+    if (widths.size >= widthsMax) widths.clear();
+    widths.set(key, width);
+  }
+  return (width * size) / measuredSize;
+}
+
+function shortened(text: string, size: number, weight: number, widthMax = Infinity): string {
+  const width = textWidth(text, size, weight);
+  if (width <= widthMax) return text;
+  for (let length = Math.ceil((text.length * widthMax) / width); length > 0; length--) {
+    const start = `${text.slice(0, length).trimEnd()}\u2026`;
+    if (textWidth(start, size, weight) <= widthMax) return start;
+  }
+  return '';
+}

@@ -1,0 +1,119 @@
+/** What the parts of the stage share while they draw one instant: the run, the machines' states and the canvas. */
+import type { Lane } from '../../sim/base/lane.ts';
+import { roleNames } from '../../sim/trace/kinds.ts';
+import type { MachineView } from '../../sim/trace/machine_view.ts';
+import { isEtcdMember } from '../model/lanes.ts';
+import { Role } from '../model/members.ts';
+import { Group } from '../model/messages.ts';
+import type { RunModel } from '../model/run_model.ts';
+import type { NetworkState } from '../model/sides.ts';
+import { viewAt } from '../model/views.ts';
+import type { RingCanvas } from './ring_canvas.ts';
+import type { RingLayout } from './ring_layout.ts';
+import { groupColor, type Palette } from './theme.ts';
+
+/**
+ * How much a beginners' lesson has taught so far, which limits what is drawn:
+ *
+ * - `copies`: only each machine's copy of the data.
+ * - `leaders`: also roles, timers, votes and heartbeats.
+ * - `terms`: also Raft terms.
+ * - `glance`: like `leaders`, but with fewer labels and in everyday words.
+ */
+export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
+
+/**
+ * A part of the machines' views that the stage can draw, besides roles, timers and votes.
+ *
+ * - Below each machine: its `values`, its `quorum` or its `suspicions`.
+ * - In a table: the `log` with its commands, only the log's `terms`, the part of it that `snapshots` replaced,
+ *   `leases`, the history for `watches`, the `quota` and key `ranges`.
+ * - On heartbeats: a label, for `reads` that depend on them.
+ */
+export type Subject =
+  | 'values'
+  | 'quorum'
+  | 'suspicions'
+  | 'log'
+  | 'terms'
+  | 'snapshots'
+  | 'leases'
+  | 'watches'
+  | 'quota'
+  | 'ranges'
+  | 'reads';
+
+/** Limits the stage to what a lesson is about. */
+export interface StageFocus {
+  readonly subjects: readonly Subject[];
+  /** The keys whose values to draw. Default: the first ones. */
+  readonly keys?: readonly string[];
+}
+
+/** A machine at the instant that is drawn. */
+export interface MachineState {
+  readonly lane: Lane;
+  /** Its role, `runs` if it has none, '' if the lesson hides roles, or why it is away. */
+  readonly state: string;
+  /** Its term, or 0 if it has none or the lesson hides terms. */
+  readonly term: number;
+  /** Whether it is down, stopped, paused or not started. */
+  readonly isAway: boolean;
+  readonly view: MachineView;
+}
+
+/** One instant of a run, before it is laid out. */
+export interface Instant {
+  readonly canvas: RingCanvas;
+  readonly model: RunModel;
+  readonly atNs: number;
+  readonly plain: BeginnerLevel | null;
+  readonly focus: StageFocus;
+  readonly machines: readonly MachineState[];
+  /** The clients that are drawn. */
+  readonly clients: readonly Lane[];
+  readonly network: NetworkState;
+}
+
+/** An instant with its layout. */
+export interface RingFrame extends Instant, RingLayout {
+  /** The height of the row of chips below each machine, or 0. */
+  readonly chipHeight: number;
+  readonly clientHeight: number;
+}
+
+/** Clusters with more machines than this are drawn without links, tables or status labels. */
+export const detailedMax = 9;
+
+/** The colours that have a meaning on the stage. */
+export function colorsOf(palette: Palette): Record<'data' | 'vote' | 'watch' | 'client', string> {
+  return {
+    data: groupColor(palette, Group.append),
+    vote: groupColor(palette, Group.vote),
+    watch: groupColor(palette, Group.read),
+    client: groupColor(palette, Group.client),
+  };
+}
+
+export function machineState(model: RunModel, lane: Lane, atNs: number, plain: BeginnerLevel | null): MachineState {
+  // A span that lasts to the end of the run includes its last instant.
+  const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
+    startNs <= atNs && (atNs < endNs || endNs >= model.durationNs);
+  const life = model.lives.get(lane.id);
+  const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.findLast(isNow)];
+  // In a leaderless system, such as gossip, do not label the machines as followers.
+  const hasRoles =
+    isEtcdMember(lane) ||
+    model.machines.some(
+      ({ id, group }) => group === lane.group && model.lives.get(id)?.roles.some(({ role }) => role > Role.follower),
+    );
+  const role = span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+  const away = (gap?.isClean === true ? 'stopped' : gap?.kind) ?? (span === undefined ? 'off' : undefined);
+  return {
+    lane,
+    state: away ?? role ?? '',
+    term: plain === null || plain === 'terms' ? (span?.term ?? 0) : 0,
+    isAway: away !== undefined,
+    view: model.machines.length > detailedMax ? {} : viewAt(model, lane, atNs),
+  };
+}

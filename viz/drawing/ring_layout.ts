@@ -1,0 +1,175 @@
+/**
+ * Places the stage's machines and clients. Each side of a partition gets a column, with its machines in a ring
+ * and its clients below. The circles are as large as the room allows.
+ *
+ *        n1     |      n2
+ *               |
+ *        n4     |   n5    n3
+ *       [c1]    |     [c2]
+ *
+ * When the layout changes, `Motion` moves everything there gradually.
+ */
+import type { Side } from '../model/sides.ts';
+import type { Box, Point } from './ring_canvas.ts';
+
+/** What is to be placed. */
+export interface Cast {
+  /** The sides, with only the clients that are drawn. */
+  readonly sides: readonly Side[];
+  /** All clients that are drawn. Those that are in no side reach across the walls. */
+  readonly clients: readonly number[];
+  /** The height of the row of chips below each machine, or 0. */
+  readonly chipHeight: number;
+  readonly clientHeight: number;
+  readonly radiusMax: number;
+}
+
+export interface RingLayout {
+  /** The centre of each machine and client. */
+  readonly places: ReadonlyMap<number, Point>;
+  readonly radius: number;
+  /** The width of a machine's row of chips, and of a client's card. */
+  readonly chipsWidth: number;
+  readonly clientWidth: number;
+  /** The area of each side. There is a wall between neighbours. */
+  readonly columns: readonly Box[];
+}
+
+/** The room around a circle, for its timer. */
+export const rim = 7;
+/** The room above the top circles, for a count of votes. */
+const headroom = 7;
+const wallWidth = 16;
+const radiusMin = 7;
+
+export function layOut(area: Box, cast: Cast): RingLayout {
+  const { sides, clients, clientHeight } = cast;
+  const clientsHeight = clients.length === 0 ? 0 : clientHeight + Math.min(44, Math.max(6, area.height * 0.2 - 44));
+  const isDivided = clients.every((client) => sides.some((side) => side.clients.includes(client)));
+  const columns = columnsOf({ ...area, height: area.height - (isDivided ? 0 : clientHeight + 4) }, sides);
+  const rings = columns.map((column) => ({ ...column, height: area.height - clientsHeight }));
+  const chipsWidth = Math.min(
+    210,
+    ...sides.map(({ machines }, at) =>
+      machines.length === 0 ? Infinity : (rings[at] as Box).width / widthInCircles(machines.length, sides) - 10,
+    ),
+  );
+  const count = sides.reduce((sum, { machines }) => sum + machines.length, 0);
+  const placesAt = (radius: number): [number, Point][] =>
+    sides.flatMap(({ machines }, at) => placeRing(rings[at] as Box, machines, radius, chipsWidth, cast));
+  let radius = Math.floor(Math.min(cast.radiusMax, (2 * area.width) / Math.max(1, count)));
+  while (radius > radiusMin && isCrowded(placesAt(radius), radius, chipsWidth, cast)) radius--;
+
+  const places = new Map(placesAt(radius));
+  const rows = isDivided ? sides.map((side, at) => [side.clients, columns[at] as Box] as const) : [[clients, area] as const];
+  let clientWidth = 220;
+  for (const [row, { x, width }] of rows) {
+    const pitch = Math.min(300, width / Math.max(1, row.length));
+    if (row.length > 0) clientWidth = Math.min(clientWidth, pitch - 10);
+    const y = area.y + area.height - clientHeight / 2 - 4;
+    row.forEach((id, at) => places.set(id, { x: x + width / 2 + pitch * (at - (row.length - 1) / 2), y }));
+  }
+  return { places, radius, chipsWidth, clientWidth, columns };
+}
+
+/** How many machines a ring has side by side. */
+function widthInCircles(machines: number, sides: readonly Side[]): number {
+  if (machines <= 2) return sides.length === 1 ? machines : 1;
+  return machines <= 4 ? 2 : Math.ceil(machines / 3) + 1;
+}
+
+function columnsOf(area: Box, sides: readonly Side[]): Box[] {
+  const weights = sides.map(({ machines, clients }) =>
+    Math.max(widthInCircles(machines.length, sides), Math.min(2, clients.length), 1.15),
+  );
+  const unit = (area.width - wallWidth * (sides.length - 1)) / weights.reduce((sum, weight) => sum + weight, 0);
+  let x = area.x;
+  return weights.map((weight) => {
+    const column = { ...area, x, width: unit * weight };
+    x += column.width + wallWidth;
+    return column;
+  });
+}
+
+/** Spreads machines over an ellipse that fills the box, starting at the top and going clockwise. */
+function placeRing(
+  box: Box,
+  machines: readonly number[],
+  radius: number,
+  chipsWidth: number,
+  { chipHeight, sides }: Cast,
+): [number, Point][] {
+  const { length } = machines;
+  const firstAngle = length === 4 ? -Math.PI / 4 : length === 2 && sides.length === 1 ? -Math.PI / 2 : 0;
+  const angles = machines.map((_, at) => firstAngle + (2 * Math.PI * at) / length);
+  const [xs, ys] = [stretched(angles.map(Math.sin)), stretched(angles.map((angle) => -Math.cos(angle)))];
+  const top = box.y + radius + rim + headroom;
+  const roomY = Math.max(0, box.y + box.height - top - radius - Math.max(rim, chipHeight));
+  const roomX = Math.max(0, box.width - 8 - Math.max(2 * (radius + rim), chipHeight > 0 ? chipsWidth : 0));
+  // Keep the ring roughly round in a very wide or very tall box.
+  const spanX = Math.min(roomX, Math.max(1.7 * roomY, length > 4 ? 420 : 260));
+  const spanY = length === 2 ? Math.min(roomY, 300) : Math.min(roomY, Math.max(1.2 * spanX, 200));
+  return machines.map((id, at) => [
+    id,
+    {
+      x: box.x + box.width / 2 + spanX * (xs[at] as number),
+      y: top + roomY / 2 + spanY * (ys[at] as number),
+    },
+  ]);
+}
+
+/** Scales values so that they range from -0.5 to 0.5. */
+function stretched(values: readonly number[]): number[] {
+  const [low, high] = [Math.min(...values), Math.max(...values)];
+  return values.map((value) => (high - low < 1e-6 ? 0 : (value - low) / (high - low) - 0.5));
+}
+
+function isCrowded(
+  places: readonly [number, Point][],
+  radius: number,
+  chipsWidth: number,
+  { chipHeight }: Cast,
+): boolean {
+  // Large circles also leave room for the messages between them.
+  const gap = places.length > 9 ? 3 : Math.max(2 * rim, 3 * (radius - 26));
+  return places.some(([, a], at) =>
+    places.slice(at + 1).some(([, b]) => {
+      const [dx, dy] = [Math.abs(a.x - b.x), Math.abs(a.y - b.y)];
+      if (Math.hypot(dx, dy) < 2 * radius + gap) return true;
+      if (chipHeight === 0) return false;
+      if (dy < chipHeight) return dx < chipsWidth;
+      return dx < chipsWidth / 2 + radius && dy < 2 * radius + chipHeight + rim + headroom;
+    }),
+  );
+}
+
+/** The time in which a machine covers two thirds of its remaining way. */
+const easeMs = 170;
+
+/** The positions of one picture, which follow its layout with a delay. */
+export class Motion {
+  /** The longest distance that remains. It is 0 at rest. */
+  distance = 0;
+  private shown: RingLayout | null = null;
+  private lastMs = 0;
+
+  /** Returns the layout to draw at the wall time `nowMs`. With `jumps`, that is `target` itself. */
+  follow(target: RingLayout, nowMs: number, jumps: boolean): RingLayout {
+    // A move that starts after a rest starts from its beginning.
+    const elapsedMs = this.distance === 0 ? 16 : Math.max(0, nowMs - this.lastMs);
+    const [from, rest] = [this.shown ?? target, jumps ? 0 : Math.exp(-elapsedMs / easeMs)];
+    const ease = (start: number, end: number): number => end + (start - end) * rest;
+    let distance = 0;
+    const places = new Map(
+      [...target.places].map(([id, end]) => {
+        const start = from.places.get(id) ?? end;
+        distance = Math.max(distance, rest * Math.hypot(start.x - end.x, start.y - end.y));
+        return [id, { x: ease(start.x, end.x), y: ease(start.y, end.y) }];
+      }),
+    );
+    this.distance = distance < 0.5 ? 0 : distance;
+    this.shown = this.distance === 0 ? target : { ...target, places, radius: ease(from.radius, target.radius) };
+    this.lastMs = nowMs;
+    return this.shown;
+  }
+}

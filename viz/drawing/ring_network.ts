@@ -1,0 +1,313 @@
+/**
+ * Draws the stage's network: links, the walls of a partition, watch streams and the messages in flight.
+ *
+ * A message is an arrow that grows from its sender to its receiver, and is labelled with what it carries. A
+ * response has a hollow head. A dropped message ends in a cross, at the wall if there is one.
+ */
+import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { argument, Kind } from '../../sim/trace/kinds.ts';
+import type { LogEntryView } from '../../sim/trace/machine_view.ts';
+import { Group, isOwn, messageChip, messagesTouching, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { t, translated } from '../model/text.ts';
+import { boxAround, type Point, tint } from './ring_canvas.ts';
+import { latestOperation, shortCall, shortResponse } from './ring_clients.ts';
+import { type BeginnerLevel, colorsOf, detailedMax, type RingFrame } from './ring_frame.ts';
+import { rim } from './ring_layout.ts';
+import { alpha, groupColor } from './theme.ts';
+
+/** Whether to draw a message group. Votes and heartbeats are hidden until leaders have been introduced. */
+export function isShown(group: number | undefined, plain: BeginnerLevel | null): boolean {
+  return plain !== 'copies' || (group !== Group.vote && group !== Group.heartbeat);
+}
+
+/** The straight way from the edge of one machine or client to the edge of another. */
+class Route {
+  readonly length: number;
+  /** Unit vectors: towards the receiver, and to the right of that. */
+  readonly ahead: Point;
+  readonly aside: Point;
+  private readonly start: Point;
+
+  /** `offset` shifts the route to the right, so that the two directions of a link do not meet. */
+  constructor(frame: RingFrame, from: number, to: number, offset = 0) {
+    const [a, b] = [from, to].map((lane) => frame.places.get(lane)) as [Point, Point];
+    const distance = Math.hypot(b.x - a.x, b.y - a.y) || 1;
+    const ahead = { x: (b.x - a.x) / distance, y: (b.y - a.y) / distance };
+    const aside = { x: -ahead.y, y: ahead.x };
+    const skipped = extentOf(frame, from, ahead);
+    this.ahead = ahead;
+    this.aside = aside;
+    this.length = Math.max(1, distance - skipped - extentOf(frame, to, { x: -ahead.x, y: -ahead.y }));
+    this.start = { x: a.x + ahead.x * skipped + aside.x * offset, y: a.y + ahead.y * skipped + aside.y * offset };
+  }
+
+  /** Returns the point at a share of the way, moved `forward` and `right` from there. */
+  at(share: number, forward = 0, right = 0): Point {
+    const { start, ahead, aside } = this;
+    const along = share * this.length + forward;
+    return { x: start.x + ahead.x * along + aside.x * right, y: start.y + ahead.y * along + aside.y * right };
+  }
+
+  /** Returns the share of the way at which it passes `x`. */
+  shareAt(x: number): number {
+    return (x - this.start.x) / (this.ahead.x * this.length);
+  }
+
+  /** Returns the outline of an arrowhead whose tip is at a share of the way. */
+  head(share: number, size: number): string {
+    const corners = [this.at(share), this.at(share, -size, size / 2.2), this.at(share, -size, -size / 2.2)];
+    return `${pathOf(corners)}Z`;
+  }
+}
+
+const pathOf = (points: readonly Point[]): string =>
+  `M${points.map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join('L')}`;
+
+const crossAt = ({ x, y }: Point, size: number): string =>
+  `M${(x - size).toFixed(1)} ${(y - size).toFixed(1)}l${2 * size} ${2 * size}m0 ${-2 * size}l${-2 * size} ${2 * size}`;
+
+/** Returns how far a machine or a client extends from its centre in a direction. */
+function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
+  const { radius, chipHeight, clientWidth, clientHeight } = frame;
+  const toBox = (halfWidth: number, depth: number): number => Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
+  if (frame.clients.some(({ id }) => id === lane)) return toBox(clientWidth / 2, clientHeight / 2) + 3;
+  const belowChips = y > 0 && chipHeight > 0 ? toBox(radius, radius + chipHeight) : 0;
+  return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
+}
+
+const sideOf = ({ network }: RingFrame, lane: number): number =>
+  network.sides.findIndex(({ machines, clients }) => machines.includes(lane) || clients.includes(lane));
+
+/** Returns the x of the first wall on the way between two endpoints, or null if there is none. */
+function wallBetween(frame: RingFrame, from: number, to: number): number | null {
+  const [start, end] = [sideOf(frame, from), sideOf(frame, to)];
+  if (start < 0 || end < 0 || start === end) return null;
+  const at = start < end ? start : start - 1;
+  const [left, right] = [frame.columns[at], frame.columns[at + 1]];
+  return left === undefined || right === undefined ? null : (left.x + left.width + right.x) / 2;
+}
+
+/** Draws each side's ground and the walls between them. `opacity` rises as the machines reach their sides. */
+export function drawWalls({ canvas, columns }: RingFrame, opacity: number): void {
+  if (columns.length < 2) return;
+  const { palette } = canvas;
+  columns.forEach((column, at) => {
+    canvas.add('sides', { ...column, rx: 16, fill: tint(palette, palette.faint), opacity: 0.7 * opacity });
+    const next = columns[at + 1];
+    if (next === undefined) return;
+    const x = (column.x + column.width + next.x) / 2;
+    const d = pathOf([column.y + 8, column.y + column.height - 8].map((y) => ({ x, y })));
+    canvas.add('walls', { d, stroke: palette.faultText, 'stroke-width': 5, opacity });
+    canvas.reserve(boxAround({ x, y: column.y + column.height / 2 }, 5, column.height));
+  });
+}
+
+/** Draws the links within each side, the clients' connections and the watch streams. */
+export function drawLinks(frame: RingFrame): void {
+  const { machines } = frame;
+  if (machines.length > detailedMax) return;
+  machines.forEach(({ lane: { id: one } }, at) => {
+    for (const { lane } of machines.slice(at + 1)) if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id);
+  });
+  if (frame.focus.subjects.includes('watches')) drawStreams(frame);
+  if (frame.focus.subjects.includes('suspicions')) drawSuspicions(frame);
+  for (const { id } of frame.clients) drawConnection(frame, id);
+}
+
+function drawLink(frame: RingFrame, one: number, two: number): void {
+  const { canvas, model, atNs, places, network, plain } = frame;
+  const { palette } = canvas;
+  const [a, b] = [places.get(one), places.get(two)] as [Point, Point];
+  const ends = { 'data-link': `${one} ${two}`, x1: a.x, y1: a.y, x2: b.x, y2: b.y };
+  const delayNs = delayOf(model, one, two, atNs);
+  canvas.add('links', { ...ends, stroke: tint(palette, palette.faint, 0.4), 'stroke-width': delayNs > 0 ? 7 : 1.5 });
+  // The visible line is too thin to click or tap.
+  if (plain === null) canvas.add('grips', { ...ends, stroke: alpha(palette.background, 0), 'stroke-width': 26 });
+  const label = (text: string, route: Route, stroke: string, ink: string): void =>
+    canvas.float({ text, fill: palette.background, stroke, ink }, [route.at(0.5), route.at(0.35)], route.aside);
+  if (delayNs > 0) label(formatShortDuration(delayNs), new Route(frame, one, two), palette.faint, palette.muted);
+  for (const [from, to] of [[one, two], [two, one]] as const) {
+    const blockage = network.blockage(from, to);
+    if (blockage === undefined) continue;
+    // A bar across the half of the link that this direction uses.
+    const route = new Route(frame, from, to);
+    const d = pathOf([route.at(blockedShare, 2, -3), route.at(blockedShare, 2, 15)]);
+    canvas.add('walls', { d, stroke: palette.faultText, 'stroke-width': 4 });
+    if (from === two && network.blockage(to, from) === blockage) continue;
+    const text = { dropped: t`blocked`, held: t`held back`, filtered: t`partly blocked` }[blockage];
+    label(text, new Route(frame, from, to, 10), palette.faultText, palette.faultText);
+  }
+}
+
+/** Where a blocked link stops its messages. */
+const blockedShare = 0.5;
+
+/** Returns the minimum delay injected on a link, or 0. */
+function delayOf({ info }: RunModel, from: number, to: number, atNs: number): number {
+  const last = info.faultSchedule.findLast(
+    (each) => each.kind === 'link' && each.atNs <= atNs && each.from.includes(from) && each.to.includes(to),
+  );
+  return last?.kind === 'link' ? (last.settings.delayMinNs ?? 0) : 0;
+}
+
+const requestTo = argument('requestSend', 'to');
+/** An operation's latest request is looked for among this many messages of its client. */
+const requestsSearched = 2000;
+
+/** Draws a dotted line from a client to the machine that it sent its latest request to. */
+function drawConnection(frame: RingFrame, client: number): void {
+  const { canvas, model, atNs } = frame;
+  const { trace } = model;
+  const operation = latestOperation(model, client, atNs);
+  if (operation === undefined) return;
+  let target = -1;
+  const last = Math.min(trace.length - 1, operation.invokeEvent + requestsSearched);
+  for (let event = operation.invokeEvent; event <= last; event++) {
+    if ((trace.timesNs[event] as number) > Math.min(atNs, operation.endNs)) break;
+    if (trace.kinds[event] === Kind.requestSend && trace.lanes[event] === client) target = trace.arg(event, requestTo);
+  }
+  if (!frame.places.has(target)) return;
+  const [route, wallX] = [new Route(frame, client, target), wallBetween(frame, client, target)];
+  const d = pathOf([route.at(0), route.at(wallX === null ? 1 : clamp(route.shareAt(wallX)))]);
+  canvas.add('trails', { d, stroke: canvas.palette.muted, 'stroke-width': 2, 'stroke-dasharray': '0.1 6' });
+}
+
+function drawStreams(frame: RingFrame): void {
+  const { canvas, model } = frame;
+  const { palette } = canvas;
+  const { watch: color } = colorsOf(palette);
+  for (const { lane, view, state } of frame.machines) {
+    for (const { client, revision } of state === 'down' ? [] : (view.watches ?? [])) {
+      const to = model.clients[client - 1]?.id ?? -1;
+      if (!frame.places.has(to) || wallBetween(frame, lane.id, to) !== null) continue;
+      const route = new Route(frame, lane.id, to);
+      const d = pathOf([route.at(0, 2), route.at(1, -10)]);
+      canvas.add('trails', { d, stroke: tint(palette, color, 0.7), 'stroke-width': 5 });
+      canvas.add('messages', { d: route.head(1, 14), fill: color });
+      const text = revision === undefined ? t`watch` : t`revision ${revision}`;
+      const points = [0.5, 0.7, 0.3, 0.9, 0.1].map((share) => route.at(share));
+      canvas.float({ text, fill: tint(palette, color), stroke: color }, points, route.aside);
+    }
+  }
+}
+
+function drawSuspicions(frame: RingFrame): void {
+  const { canvas } = frame;
+  for (const { lane, view, isAway } of frame.machines) {
+    for (const { member, state } of isAway ? [] : (view.suspicions ?? [])) {
+      if (!frame.places.has(member) || member === lane.id || wallBetween(frame, lane.id, member) !== null) continue;
+      const route = new Route(frame, lane.id, member);
+      const stroke = state === 'dead' ? canvas.palette.faultText : colorsOf(canvas.palette).vote;
+      const d = pathOf([route.at(0), route.at(1)]);
+      canvas.add('trails', { d, stroke, 'stroke-width': 3, 'stroke-dasharray': '7 7' });
+    }
+  }
+}
+
+// --- Messages
+
+const clamp = (share: number): number => Math.max(0, Math.min(1, share));
+const messagesMax = 300;
+/** With more messages than this in flight, labels and trails would only add noise. */
+const labelledMax = 14;
+
+export function drawMessages(frame: RingFrame): void {
+  const { canvas, model, atNs, plain, places, network } = frame;
+  const { messages } = model;
+  const { palette } = canvas;
+  const rows = messagesTouching(messages, atNs, atNs + 1, messagesMax).filter(
+    (row) =>
+      isShown(messages.groups[row], plain) &&
+      places.has(messages.from[row] as number) &&
+      places.has(messages.to[row] as number) &&
+      (messages.outcomes[row] === Outcome.inFlight || atNs < visibleEndNs(messages, row)),
+  );
+  const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
+  const labelled = new Set<string>();
+  for (const row of rows) {
+    const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [number, number, number];
+    const route = new Route(frame, from, to, frame.radius > 16 ? 7 : 2);
+    const isDropped = messages.outcomes[row] === Outcome.dropped;
+    const [blockage, wallX] = [network.blockage(from, to), wallBetween(frame, from, to)];
+    const isWaiting = blockage === 'held' || messages.outcomes[row] === Outcome.inFlight;
+    const flightNs = isWaiting ? messages.typicalFlightNs : visibleEndNs(messages, row) - sentNs;
+    const isStopped = blockage === 'held' || (isDropped && blockage !== undefined);
+    const reach = wallX !== null ? clamp(route.shareAt(wallX)) : isStopped ? blockedShare : 1;
+    const progress = clamp((atNs - sentNs) / Math.max(1, flightNs));
+    const { group: typeGroup, response } = typeOf(messages.types[row] as number, messages.ownTypes);
+    const text = isCalm ? labelOf(frame, row) : '';
+    const isMinor = text === '' && (typeGroup === Group.heartbeat || (plain !== null && typeGroup === Group.append));
+    const color = groupColor(palette, isMinor ? Group.heartbeat : (messages.groups[row] as number));
+    const size = Math.min(frame.radius * 0.7, isMinor ? 7 : canvas.isSmall ? 11 : 14);
+    // The whole head is visible from the start, because playback can stop at a send.
+    const first = Math.min(reach, size / route.length);
+    const share = first + (reach - first) * progress;
+    if (isCalm && !isMinor) {
+      const d = pathOf([route.at(0), route.at(share, -size / 2)]);
+      canvas.add('trails', { d, stroke: color, 'stroke-width': 2, opacity: 0.45 });
+    }
+    canvas.add(
+      'messages',
+      isDropped && progress > 0.75
+        ? { d: crossAt(route.at(share, -size / 2), size / 2), stroke: palette.faultText, 'stroke-width': 2.5 }
+        : { d: route.head(share, size), fill: response ? palette.background : color, stroke: color, 'stroke-width': 1.8 },
+    );
+    if (text === '' || labelled.has(`${from} ${to}`)) continue;
+    labelled.add(`${from} ${to}`);
+    const points = [route.at(share, -size / 2), ...[0.25, 0.5].map((pull) => route.at(share + (0.5 - share) * 2 * pull))];
+    canvas.float({ text, fill: palette.background, stroke: tint(palette, color, 0.7) }, points, route.aside);
+  }
+}
+
+const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = ['term', 'index', 'entries', 'commit', 'reject'].map(
+  (name) => argument('send', name),
+) as [number, number, number, number, number];
+const requestOperation = argument('requestSend', 'operation');
+
+/** Returns what a message carries, or '' if that is of no interest. */
+function labelOf({ model, plain, machines, focus }: RingFrame, row: number): string {
+  const { trace, messages } = model;
+  const [send, type] = [messages.sendEvents[row], messages.types[row]] as [number, number];
+  if (trace.kinds[send] !== Kind.send) {
+    const operation = model.operations.byId(trace.arg(send, requestOperation));
+    if (operation === undefined || plain === 'glance') return '';
+    if (trace.kinds[send] === Kind.requestSend) return shortCall(operation, plain);
+    // The response to an attempt that the client gave up on, or retried, is not the operation's result.
+    return messages.endNs[row] === operation.endNs ? shortResponse(operation, plain) : '';
+  }
+  const { name, label, group } = typeOf(type, messages.ownTypes);
+  if (isOwn(type)) return label;
+  const entries = name === 'MsgApp' ? entriesOf(model, row, plain !== null) : '';
+  if (entries !== '' || plain === 'glance') return entries;
+  if (group === Group.vote) return messageChip(trace, messages, row, { hasTerm: false });
+  const [term, receiver] = [trace.arg(send, sendTerm), machines.find(({ lane }) => lane.id === messages.to[row])];
+  if (receiver !== undefined && receiver.term > 0 && term > 0 && term !== receiver.term) return t`term ${term}`;
+  if (plain !== null) return '';
+  if (group === Group.heartbeat) return focus.subjects.includes('reads') && name === 'MsgHeartbeat' ? t`heartbeat` : '';
+  switch (name) {
+    case 'MsgApp':
+      return trace.arg(send, sendEntries) > 0 ? t`append` : t`commit ${trace.arg(send, sendCommit)}`;
+    case 'MsgAppResp':
+      return trace.arg(send, sendReject) === 1 ? t`rejected` : t`ack ${trace.arg(send, sendIndex)}`;
+    case 'MsgReadIndex':
+      return t`read index?`;
+    case 'MsgReadIndexResp':
+      return t`index ${trace.arg(send, sendIndex)}`;
+    default:
+      return translated(label);
+  }
+}
+
+/** Describes the entries of an append by the last one's command, which is in the sender's log. */
+function entriesOf({ trace, messages, views }: RunModel, row: number, hidesInternal: boolean): string {
+  const send = messages.sendEvents[row] as number;
+  const [after, count] = [trace.arg(send, sendIndex), trace.arg(send, sendEntries)];
+  const log = views?.at(messages.from[row] as number, messages.sentNs[row] as number)?.view.log;
+  const isCarried = ({ index, isInternal }: LogEntryView): boolean =>
+    index > after && index <= after + count && !(hidesInternal && isInternal === true);
+  const carried = log?.entries.filter(isCarried) ?? [];
+  const [last, more] = [carried.at(-1), (hidesInternal ? carried.length : count) - 1];
+  if (last === undefined) return '';
+  return more === 0 ? translated(last.command) : `${translated(last.command)} +${more}`;
+}

@@ -1,0 +1,343 @@
+/**
+ * Draws the stage's tables, which have a heading and one row for each machine: logs, snapshots, leases, the
+ * history for watches, the quota and key ranges.
+ */
+import type { LogEntryView, LogView } from '../../sim/trace/machine_view.ts';
+import { formatCount, t, translated } from '../model/text.ts';
+import { remainingMs } from '../model/views.ts';
+import { type Attributes, type Box, type RingCanvas, textWidth, tint } from './ring_canvas.ts';
+import { watchProgress } from './ring_clients.ts';
+import { colorsOf, type Instant, type MachineState, type Subject } from './ring_frame.ts';
+import { inkOn, termColor } from './theme.ts';
+
+/** A table whose size is known before it has a place. */
+export interface Table {
+  readonly title: string;
+  /** Samples of the table's marks, with their meaning. */
+  readonly key?: readonly { readonly text: string; readonly looks: Attributes }[];
+  readonly rows: readonly TableRow[];
+  /** Draws a line of column labels above the rows. */
+  readonly drawColumns?: (box: Box) => void;
+}
+
+interface TableRow {
+  readonly name: string;
+  readonly isFaded?: boolean;
+  readonly draw: (box: Box) => void;
+}
+
+/** Returns the table of a subject, or null if the subject has none or no machine has anything for it. */
+export function tableOf(instant: Instant, subject: Subject): Table | null {
+  const make = tables[subject];
+  const table = make?.(instant) ?? null;
+  return table === null || table.rows.length === 0 ? null : table;
+}
+
+const tables: Partial<Record<Subject, (instant: Instant) => Table>> = {
+  log: (instant) => logTable(instant, instant.model.views !== undefined),
+  terms: (instant) => logTable(instant, false),
+  snapshots: snapshotTable,
+  leases: leaseTable,
+  watches: historyTable,
+  quota: quotaTable,
+  ranges: rangeTable,
+};
+
+function metricsOf({ isSmall, font }: RingCanvas, { rows, drawColumns }: Table): Record<'head' | 'columns' | 'pitch', number> {
+  const pitch = isSmall ? (rows.length > 3 ? 18 : 22) : rows.length > 4 ? 27 : 32;
+  return { head: font + (isSmall ? 6 : 10), columns: drawColumns === undefined ? 0 : font + 2, pitch };
+}
+
+export function heightOf(canvas: RingCanvas, table: Table): number {
+  const { head, columns, pitch } = metricsOf(canvas, table);
+  return head + columns + pitch * table.rows.length + 2;
+}
+
+export function drawTable(canvas: RingCanvas, table: Table, { x, y, width }: Box): void {
+  const { palette, font } = canvas;
+  const { head, columns, pitch } = metricsOf(canvas, table);
+  const [size, middle] = [Math.max(11, font - 1), y + head / 2 - 1];
+  canvas.reserve({ x, y, width, height: heightOf(canvas, table) });
+  const left = x + canvas.write(table.title, { x, y: middle }, { size, weight: 700, anchor: 'start', widthMax: width });
+  let right = x + width;
+  for (const { text, looks } of (table.key ?? []).toReversed()) {
+    if (right - textWidth(text, size) - 24 < left) break;
+    right -= canvas.write(text, { x: right, y: middle }, { size, fill: palette.muted, anchor: 'end' }) + 17;
+    canvas.add('bars', { x: right, y: middle - 5, width: 13, height: 10, rx: 3, 'stroke-width': 1.5, ...looks });
+    right -= font - 2;
+  }
+  const nameWidth = Math.min(width / 3, Math.max(...table.rows.map(({ name }) => textWidth(name, font, 700))));
+  const body = { x: x + nameWidth + 8, width: width - nameWidth - 9 };
+  table.drawColumns?.({ ...body, y: y + head - 1, height: columns });
+  table.rows.forEach(({ name, isFaded, draw }, at) => {
+    const box = { ...body, y: y + head + columns + pitch * at + 1, height: pitch - (canvas.isSmall ? 3 : 5) };
+    const fill = isFaded === true ? palette.faultText : palette.ink;
+    canvas.write(name, { x, y: middleOf(box) }, { size: font, weight: 700, fill, anchor: 'start', widthMax: nameWidth + 1 });
+    draw(box);
+  });
+}
+
+const middleOf = ({ y, height }: Box): number => y + height / 2;
+
+/** Returns a row for each machine that has, or may later have, this part of a view. */
+function machineRows<Part>(
+  { machines }: Instant,
+  partOf: (machine: MachineState) => Part | undefined,
+  draw: (part: Part, box: Box) => void,
+): TableRow[] {
+  // A machine that has not started yet has an empty row, so that the table keeps its size.
+  const groups = new Set(machines.filter((each) => partOf(each) !== undefined).map(({ lane }) => lane.group));
+  return machines
+    .filter(({ lane }) => groups.has(lane.group))
+    .map((machine) => ({
+      name: machine.lane.name,
+      isFaded: machine.state === 'down',
+      draw(box) {
+        const part = partOf(machine);
+        if (part !== undefined) draw(part, box);
+      },
+    }));
+}
+
+// --- Logs
+
+/** The logs scroll back to the commit index only if at most this many entries are uncommitted. */
+const waitingMax = 32;
+
+const lastIndexOf = ({ entries, compactedIndex = 0 }: LogView): number => entries.at(-1)?.index ?? compactedIndex;
+
+/** Returns the indexes to draw: the newest, unless that would hide the last committed entry. */
+function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: boolean): number[] {
+  if (hidesInternal) {
+    const written = logs.flatMap(({ entries }) => entries.filter(({ isInternal }) => isInternal !== true));
+    return [...new Set(written.map(({ index }) => index))].toSorted((a, b) => a - b).slice(-slots);
+  }
+  const [last, commit] = [Math.max(...logs.map(lastIndexOf)), Math.max(...logs.map((log) => log.commitIndex))];
+  const newest = last - slots + 1;
+  const first = commit < newest && last - commit <= waitingMax ? commit - (slots > 5 ? 1 : 0) : newest;
+  return Array.from({ length: slots }, (_, at) => Math.max(1, first) + at);
+}
+
+/** An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is committed. */
+function logTable(instant: Instant, hasCommands: boolean): Table {
+  const { canvas, machines, plain } = instant;
+  const { palette, isSmall, font } = canvas;
+  const logs = machines.flatMap(({ view }) => view.log ?? []);
+  const size = Math.max(11, font - 1);
+  const overflow = plain === null ? 2.4 * size : 0;
+  const gridOf = ({ width }: Box): { indexes: number[]; slots: number; pitch: number } => {
+    const wanted = !hasCommands ? 3 * size : plain !== null ? 6 * size : isSmall ? 76 : 104;
+    const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
+    return { indexes: indexesInSight(logs, slots, plain !== null), slots, pitch: (width - overflow) / slots };
+  };
+  const looksOf = (color: string, isCommitted: boolean, isDurable: boolean): Attributes => ({
+    fill: isCommitted && isDurable ? color : isDurable ? tint(palette, color) : palette.background,
+    stroke: color,
+    ...(!isDurable && { 'stroke-dasharray': '3 3' }),
+  });
+  const drawEntry = ({ index, term, command }: LogEntryView, log: LogView, cell: Box): void => {
+    const color = plain === null ? termColor(palette, term) : colorsOf(palette).data;
+    const isCommitted = index <= log.commitIndex;
+    // Beginners only learn whether an entry is committed.
+    const isDurable = plain === null ? index <= (log.durableIndex ?? Infinity) : isCommitted;
+    canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(color, isCommitted, isDurable) });
+    const [fill, y] = [isCommitted && isDurable ? inkOn(color) : palette.ink, middleOf(cell)];
+    if (!hasCommands) return void canvas.write(String(term), { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
+    const termWidth = plain === null ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' }) : 0;
+    const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
+    const tight = textWidth(text, size) > widthMax - 4 ? text.replace(' = ', '=') : text;
+    canvas.write(tight, { x: cell.x + (cell.width + termWidth) / 2, y }, { size, fill, widthMax });
+  };
+  const drawLog = (log: LogView, box: Box): void => {
+    const { indexes, slots, pitch } = gridOf(box);
+    const [last, y] = [lastIndexOf(log), middleOf(box)];
+    const quiet = { size, fill: palette.muted, anchor: 'start' } as const;
+    if (plain === null && last > 0 && last < (indexes[0] ?? 0))
+      return void canvas.write(t`← ends at ${last}`, { x: box.x, y }, { ...quiet, widthMax: box.width });
+    for (let at = 0; at < slots; at++) {
+      const cell = { ...box, x: box.x + pitch * at, width: pitch - 4 };
+      const entry = log.entries.find(({ index }) => index === indexes[at]);
+      if (entry !== undefined) drawEntry(entry, log, cell);
+      else canvas.add('logs', { ...cell, rx: 5, fill: tint(palette, palette.faint) });
+    }
+    const more = plain === null ? last - (indexes.at(-1) ?? last) : 0;
+    if (more > 0) canvas.write(`+${more}`, { x: box.x + pitch * slots - 1, y }, { ...quiet, widthMax: overflow + 2 });
+  };
+  const sample = plain === null ? palette.muted : colorsOf(palette).data;
+  const committed = { text: t`committed`, looks: looksOf(sample, true, true) };
+  const rows = machineRows(instant, ({ view }) => view.log, drawLog);
+  if (plain !== null)
+    return { title: t`log`, key: [{ text: t`not committed`, looks: looksOf(sample, false, false) }, committed], rows };
+  return {
+    title: isSmall ? t`log` : hasCommands ? t`log: term and command` : t`log: each entry’s term`,
+    key: [
+      { text: t`in memory`, looks: looksOf(sample, false, false) },
+      { text: t`on disk`, looks: looksOf(sample, false, true) },
+      committed,
+    ],
+    rows,
+    drawColumns(box) {
+      const { indexes, pitch } = gridOf(box);
+      indexes.forEach((index, at) => {
+        const point = { x: box.x + pitch * (at + 0.5) - 2, y: middleOf(box) };
+        canvas.write(String(index), point, { size: 11, fill: palette.muted, widthMax: pitch - 2 });
+      });
+    },
+  };
+}
+
+// --- Bars
+
+/** A part of a bar, from and to a share of its length. */
+type Stretch = readonly [from: number, to: number, fill: string];
+
+/** Draws a bar on a track, with a caption to its right. The captions of a table are `letters` wide. */
+function drawBar(canvas: RingCanvas, box: Box, stretches: readonly Stretch[], caption: string, letters: number, ink?: string): void {
+  const { palette, font } = canvas;
+  const captionWidth = Math.min(box.width / 2, letters * font * 0.62);
+  const track = { ...box, y: box.y + 2, height: box.height - 4, width: box.width - captionWidth - 8, rx: 4 };
+  canvas.add('bars', { ...track, fill: tint(palette, palette.faint) });
+  for (const [from, to, fill] of stretches) {
+    const [start, end] = [from, to].map((share) => track.width * Math.max(0, Math.min(1, share))) as [number, number];
+    if (end > start) canvas.add('bars', { ...track, x: track.x + start, width: Math.max(2, end - start), fill });
+  }
+  const point = { x: box.x + box.width - captionWidth, y: middleOf(box) };
+  canvas.write(caption, point, { size: font, fill: ink ?? palette.ink, anchor: 'start', widthMax: captionWidth });
+}
+
+const spanText = (first: number, last: number): string => `${formatCount(first)} \u2013 ${formatCount(last)}`;
+
+function snapshotTable(instant: Instant): Table {
+  const { canvas, machines } = instant;
+  const { palette } = canvas;
+  const [kept, replaced] = [colorsOf(palette).data, tint(palette, palette.groups[2] as string, 0.4)];
+  const end = Math.max(1, ...machines.map(({ view }) => (view.log === undefined ? 0 : lastIndexOf(view.log))));
+  const drawLog = (log: LogView, box: Box): void => {
+    const [first, last] = [log.compactedIndex ?? 0, lastIndexOf(log)];
+    const stretches: Stretch[] = [[0, first / end, replaced], [first / end, last / end, kept]];
+    drawBar(canvas, box, stretches, last > first ? spanText(first + 1, last) : t`up to ${last}`, 10);
+  };
+  return {
+    title: t`whole log`,
+    key: [
+      { text: t`only in a snapshot`, looks: { fill: replaced } },
+      { text: t`entries`, looks: { fill: kept } },
+    ],
+    rows: machineRows(instant, ({ view }) => view.log, drawLog),
+  };
+}
+
+function historyTable(instant: Instant): Table {
+  const { canvas, machines, clients, model, atNs } = instant;
+  const { palette } = canvas;
+  const { data, watch } = colorsOf(palette);
+  const end = Math.max(1, ...machines.map(({ view }) => view.history?.last ?? 0));
+  const rows = machineRows(
+    instant,
+    ({ view }) => view.history,
+    ({ first, last }, box) => drawBar(canvas, box, [[(first - 1) / end, last / end, data]], spanText(first, last), 12),
+  );
+  const watchers = clients.filter(({ id }) => watchProgress(model, id, atNs) !== null || model.rare.get(id)?.watched.refs[0] !== undefined);
+  for (const { id, name } of rows.length === 0 ? [] : watchers.slice(0, 3)) {
+    const { revision = 0 } = watchProgress(model, id, atNs) ?? {};
+    const caption = revision === 0 ? '' : t`up to ${formatCount(revision)}`;
+    rows.push({ name, draw: (box) => drawBar(canvas, box, [[0, revision / end, watch]], caption, 12) });
+  }
+  return {
+    title: t`history`,
+    key: [
+      { text: t`kept`, looks: { fill: data } },
+      { text: t`watcher’s position`, looks: { fill: watch } },
+    ],
+    rows,
+  };
+}
+
+const leasesShown = 3;
+
+/** Draws the leases as the machine that times them sees them. */
+function leaseTable({ canvas, machines, model, atNs }: Instant): Table {
+  const { palette, font } = canvas;
+  const holders = machines.filter(({ view, state }) => view.leases !== undefined && state !== 'down');
+  const owner = holders.find(({ view }) => view.leases?.some(({ timer }) => timer !== undefined)) ?? holders[0];
+  if (owner === undefined) return { title: '', rows: [] };
+  const leases = owner.view.leases?.slice(0, leasesShown) ?? [];
+  const rows = leases.map(({ keys, timer }): TableRow => {
+    const leftMs = timer === undefined ? 0 : remainingMs(model, owner.lane.id, timer, atNs);
+    const share = timer === undefined ? 0 : leftMs / (timer.endMs - timer.startMs);
+    const color = share < 1 / 3 ? colorsOf(palette).vote : colorsOf(palette).watch;
+    const caption = timer === undefined ? '' : leftMs === 0 ? t`expired` : t`${(leftMs / 1000).toFixed(1)} s left`;
+    return { name: keys.join(', ') || t`no key`, draw: (box) => drawBar(canvas, box, [[0, share, color]], caption, 10) };
+  });
+  const drawNone = (box: Box): void =>
+    void canvas.write(t`no lease`, { x: box.x - 8, y: middleOf(box) }, { size: font, fill: palette.muted, anchor: 'start' });
+  return {
+    title: leases[0]?.timer === undefined ? t`leases` : t`leases and their keys`,
+    rows: rows.length > 0 ? rows : [{ name: '', draw: drawNone }],
+  };
+}
+
+function quotaTable(instant: Instant): Table {
+  const { canvas } = instant;
+  const { palette } = canvas;
+  const { data } = colorsOf(palette);
+  const free = tint(palette, data, 0.4);
+  const alarm = instant.machines.map(({ view }) => view.quota?.alarm).find((name) => name !== undefined);
+  const rows = machineRows(
+    instant,
+    ({ view }) => view.quota,
+    ({ sizeBytes, inUseBytes = sizeBytes, limitBytes, alarm: own }, box) => {
+      const [unit, name] = limitBytes < 2 ** 21 ? [2 ** 10, 'KB'] : [2 ** 20, 'MB'];
+      const caption = t`${Math.round(sizeBytes / unit)} of ${Math.round(limitBytes / unit)} ${name}`;
+      const stretches: Stretch[] = [[0, sizeBytes / limitBytes, free], [0, inUseBytes / limitBytes, data]];
+      drawBar(canvas, box, stretches, caption, 13, own === undefined ? palette.ink : palette.faultText);
+    },
+  );
+  const key = [
+    { text: t`in use`, looks: { fill: data } },
+    { text: t`free pages`, looks: { fill: free } },
+  ];
+  if (alarm !== undefined) key.push({ text: t`alarm ${alarm}`, looks: { fill: palette.faultText } });
+  return { title: canvas.isSmall ? t`file` : t`database file`, key, rows };
+}
+
+// --- Key ranges
+
+function rangeTable(instant: Instant): Table {
+  const { canvas, machines } = instant;
+  const { palette } = canvas;
+  const { data, vote } = colorsOf(palette);
+  const size = Math.max(11, canvas.font - 1);
+  const all = machines.flatMap(({ view }) => view.ranges ?? []);
+  const starts = [...new Set(all.flatMap(({ start, end }) => (end === null ? [start] : [start, end])))].toSorted(
+    (a, b) => (a < b ? -1 : 1),
+  );
+  const looksOf = (isLeader: boolean): Attributes => ({ fill: isLeader ? data : tint(palette, data), stroke: data });
+  const rows = machineRows(
+    instant,
+    ({ view }) => view.ranges,
+    (ranges, box) => {
+      const pitch = box.width / starts.length;
+      // A lagging replica may still claim keys that its machine already has in a newer range.
+      const taken = ranges.map(({ start }) => starts.indexOf(start));
+      for (const { start, end, isLeader, locks = [] } of ranges) {
+        const first = starts.indexOf(start);
+        const last = Math.min(end === null ? starts.length : starts.indexOf(end), ...taken.filter((at) => at > first));
+        const cell = { ...box, x: box.x + pitch * first, width: Math.max(1, pitch * (last - first) - 4) };
+        const isLocked = locks.length > 0;
+        canvas.add('bars', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(isLeader) });
+        if (isLocked) canvas.add('bars', { ...cell, x: cell.x + 6, width: Math.max(1, cell.width - 6), rx: 5, fill: vote });
+        const text = isLocked ? locks.join(' ') : `${start || '\u2026'}\u2013${end ?? '\u2026'}`;
+        const fill = isLocked ? inkOn(vote) : isLeader ? inkOn(data) : palette.ink;
+        const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
+        canvas.write(text, point, { size, fill, weight: isLocked ? 700 : 500, widthMax: cell.width - 4 });
+      }
+    },
+  );
+  const key = [
+    { text: t`leader`, looks: looksOf(true) },
+    { text: t`replica`, looks: looksOf(false) },
+    { text: t`locked keys`, looks: { fill: vote } },
+  ];
+  return { title: t`ranges`, key, rows };
+}
