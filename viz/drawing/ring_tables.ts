@@ -163,17 +163,15 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const more = plain === null ? last - (indexes.at(-1) ?? last) : 0;
     if (more > 0) canvas.write(`+${more}`, { x: box.x + pitch * slots - 1, y }, { ...quiet, widthMax: overflow + 2 });
   };
-  const sample = plain === null ? palette.muted : colorsOf(palette).data;
-  const committed = { text: t`committed`, looks: looksOf(sample, true, true) };
+  const sample = palette.muted;
   const rows = machineRows(instant, ({ view }) => view.log, drawLog);
-  if (plain !== null)
-    return { title: t`log`, key: [{ text: t`not committed`, looks: looksOf(sample, false, false) }, committed], rows };
+  if (plain !== null) return { title: t`log`, rows };
   return {
     title: isSmall ? t`log` : hasCommands ? t`log: term and command` : t`log: each entry’s term`,
     key: [
       { text: t`in memory`, looks: looksOf(sample, false, false) },
       { text: t`on disk`, looks: looksOf(sample, false, true) },
-      committed,
+      { text: t`committed`, looks: looksOf(sample, true, true) },
     ],
     rows,
     drawColumns(box) {

@@ -78,6 +78,8 @@ export interface LessonStep {
   readonly camera: Camera;
   /** What the stage draws in this step. Default: what the lesson `shows`. */
   readonly shows?: StageFocus;
+  /** Definitions of the terms that this step is the first to use. Each term is marked with *asterisks*. */
+  readonly terms?: readonly string[];
   /** Describes the situation at the `when` event. The learner cannot see later events yet. */
   readonly text: LessonText;
   readonly question: Question;
@@ -87,6 +89,16 @@ export interface LessonStep {
   readonly answer: LessonText;
   /** A claim about the run that the step's text depends on, and a function that checks the claim. */
   readonly assert: { readonly claim: LessonText; readonly holds: (scene: Scene) => boolean };
+}
+
+/** A picture that a lesson shows instead of the stage. */
+export interface LessonView {
+  readonly element: HTMLElement;
+  /**
+   * Plays up to the question of a step (counted from 0), or up to its answer if `isAnswered`. Resolves when
+   * the picture rests, or when another call interrupts this one.
+   */
+  play(step: number, isAnswered: boolean): Promise<void>;
 }
 
 /** A lesson: reproducible runs, and the steps that walk through them. */
@@ -106,6 +118,8 @@ export interface Lesson {
   readonly runs: readonly LessonRun[];
   /** Shows the first two runs together, on one time axis. */
   readonly sideBySide?: boolean;
+  /** Creates the lesson's own picture from the scenes of its steps. Default: the stage. */
+  readonly view?: (scenes: readonly Scene[]) => LessonView;
   readonly steps: readonly LessonStep[];
   /** The closing summary. */
   readonly end: string;

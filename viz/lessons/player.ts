@@ -12,12 +12,12 @@ import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { StageSetup, StageStep } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
-import { definitionsIn, type StepDefinitions } from './glossary.ts';
 import {
   choiceOrder,
   endsOf,
   type Lesson,
   type LessonStep,
+  type LessonView,
   runAddress,
   runCommand,
   renderText,
@@ -50,6 +50,7 @@ export class LessonPlayer {
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
+  private view: LessonView | null = null;
   /**
    * Whether the learner is viewing the cluster animation (the stage) rather than the timeline. It is stored
    * here so that the same view opens when a step displays a different run.
@@ -67,7 +68,7 @@ export class LessonPlayer {
       choose: (choice) => this.choose(choice),
       goTo: (next) => this.goTo(next),
       skip: () => this.skip(),
-    }, definitionsIn(lesson, this.scenes));
+    });
   }
 
   /**
@@ -103,6 +104,12 @@ export class LessonPlayer {
         : null;
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
+    this.view = this.lesson.view?.(this.scenes) ?? null;
+    if (this.view !== null) {
+      parts.page.classList.add('has-view');
+      this.view.element.classList.add('lesson-view');
+      parts.page.querySelector('.center')?.append(this.view.element);
+    }
     this.enter();
     const { plain } = this.lesson;
     if (plain !== undefined) parts.page.classList.add('from-zero');
@@ -110,7 +117,7 @@ export class LessonPlayer {
     parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
     document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
     const pair = below === null ? null : { second: below, names };
-    parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
+    if (this.view === null) parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
     // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
     parts.page.addEventListener(
       'keydown',
@@ -179,6 +186,7 @@ export class LessonPlayer {
     this.stage(scene === undefined && this.lesson.plain !== undefined ? step - 1 : step, scene !== undefined && known === null);
     if (scene === undefined) {
       curtain.open();
+      void this.view?.play(step - 1, true);
       parts.page.classList.add('lesson-over');
       this.panel.render({ ...place, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
@@ -201,6 +209,7 @@ export class LessonPlayer {
     // Clear the ARIA live region. Otherwise a screen reader would announce the selected operation's result,
     // which can give away the answer.
     parts.announce('');
+    void this.view?.play(step, false);
     void curtain.moveTo(atNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
       if (!this.place.arrived) {
@@ -222,7 +231,7 @@ export class LessonPlayer {
     if (scene === undefined) return;
     this.stage(this.place.step, false);
     this.frameEvent(scene, scene.shown);
-    const playing = this.parts?.playStage();
+    const playing = this.view?.play(this.place.step, true) ?? this.parts?.playStage();
     await Promise.all([playing, this.curtain?.moveTo(timeOf(scene, scene.shown) + marginNs)]);
   }
 
@@ -324,11 +333,9 @@ class LessonPanel {
    */
   private readonly ends: readonly number[];
   private readonly actions: LessonActions;
-  private readonly definitions: readonly StepDefinitions[];
   private writeNotes = (): void => undefined;
 
-  constructor(lesson: Lesson, ends: readonly number[], actions: LessonActions, definitions: readonly StepDefinitions[]) {
-    this.definitions = definitions;
+  constructor(lesson: Lesson, ends: readonly number[], actions: LessonActions) {
     this.lesson = lesson;
     this.ends = ends;
     this.actions = actions;
@@ -384,7 +391,6 @@ class LessonPanel {
   private step(step: LessonStep, scene: Scene, place: LessonPosition): Child[] {
     const { question } = step;
     const revealed = place.chosen !== null && place.isPlaying !== true;
-    const { before = [], after = [] } = this.definitions[place.step] ?? {};
     const runName = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0]?.name : undefined;
     const choices = choiceOrder(step).map((at, letter) =>
       this.choice(renderText(question.choices[at] ?? '', scene), at, letter, question.right, place),
@@ -392,7 +398,7 @@ class LessonPanel {
     return [
       runName === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${translated(runName)}`),
       h('h3', {}, translated(step.title)),
-      newTerms(before),
+      newTerms(step.terms ?? []),
       place.arrived
         ? h('p', {}, ...withDefinitions(renderText(step.text, scene)))
         : h('p', { class: 'lesson-waits', role: 'status' }, t`Waiting for ${translated(step.waits)} \u2026`),
@@ -402,7 +408,7 @@ class LessonPanel {
         h('legend', {}, renderText(question.prompt, scene)),
         ...choices,
       ),
-      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined, after) : null,
+      revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
       place.isPlaying === true ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`) : null,
       this.turn(place),
     ];
@@ -492,7 +498,6 @@ class LessonPanel {
     const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
     return [
       h('h3', {}, t`What to remember`),
-      newTerms(this.definitions.at(-1)?.before ?? []),
       h('p', { class: 'lesson-home' }, ...withDefinitions(translated(lesson.end))),
       ...(lesson.plain === undefined ? this.nextSteps() : []),
       h(
@@ -549,18 +554,18 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
 function withDefinitions(text: string): Child[] {
   return text
     .replaceAll(' = ', '\u00a0=\u00a0')
-    .split(/\*(\p{L}[\p{L} -]*)\*/u)
+    .split(/\*(\p{L}[\p{L}\d +-]*)\*/u)
     .map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
 }
 
-/** Renders the definitions of the terms that the following text is the first to use. */
+/** Renders the definitions of the terms that a step is the first to use. */
 function newTerms(definitions: readonly string[]): Child {
   if (definitions.length === 0) return null;
   const items = definitions.map((text) => h('li', {}, ...withDefinitions(translated(text))));
   return h('ul', { class: 'lesson-terms', 'aria-label': t`New terms` }, ...items);
 }
 
-function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean, definitions: readonly string[]): HTMLElement {
+function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
   const [right, skipped] = [chosen === step.question.right, chosen === -1];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
@@ -571,7 +576,6 @@ function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null, isP
     'div',
     { class: `lesson-answer ${right || skipped ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
-    newTerms(definitions),
     h('p', {}, ...withDefinitions(renderText(step.answer, scene))),
     isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${happened}`),
     checked(step, scene, isPlain),

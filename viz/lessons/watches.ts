@@ -32,6 +32,7 @@ export const watchResume: Lesson = {
   id: 'watch',
   title: 'A watch resumes on another member',
   summary: 'How a client receives every change exactly once and in order, even if its member crashes.',
+  shows: { subjects: ['watches'] },
   runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '1' }],
   steps: [
     {
@@ -39,15 +40,12 @@ export const watchResume: Lesson = {
       waits: 'c2 to receive changes',
       when: thereafter(receives(1), receives(1)),
       camera: { beforeMs: 250, afterMs: 30 },
+      terms: ['A *watch* is a request to be told of every change. The changes arrive on a connection called a *stream*.'],
       text: ({ run, at }) =>
         t`c1 writes, and c2 watches. c2 has just received revision ${revision(run, at)}: every write increments the revision, identically on all members.`,
       question: {
         prompt: 'What must c2 remember to resume on another member?',
-        choices: [
-          'Every event that it received',
-          'The last revision that it received',
-          'The member’s name and a position there',
-        ],
+        choices: ['The time of the last event', 'The last revision that it received', 'The id that its member gave the watch'],
         right: 1,
       },
       reveal: receives(1),
@@ -67,7 +65,7 @@ export const watchResume: Lesson = {
         t`The watch stream of c2 is served by ${laneNameAt(run, at)}. Now the process of ${laneNameAt(run, at)} is killed. Its machine keeps running.`,
       question: {
         prompt: 'What does c2 notice?',
-        choices: ['Nothing, for a long time', 'Its connection closes', 'A wrong event'],
+        choices: ['Nothing, until a timeout', 'Its connection closes', 'The leader takes over the stream'],
         right: 1,
       },
       reveal: begins,
@@ -87,7 +85,7 @@ export const watchResume: Lesson = {
         t`Now c2 is connected to ${laneNameAt(run, at)}. That whole machine dies without closing its connections. The other two elect a new leader, and c1 keeps writing.`,
       question: {
         prompt: 'What does c2 notice first?',
-        choices: ['Silence', 'An event that reports the crash', 'A wrong event'],
+        choices: ['Only that nothing arrives', 'Its connection closes at once', 'An event from the new leader'],
         right: 0,
       },
       reveal: begins,
@@ -107,11 +105,7 @@ export const watchResume: Lesson = {
       text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {
         prompt: 'What does c2 get?',
-        choices: [
-          'Only changes from now on',
-          'Every change since the revision that it requests, then new changes',
-          'The current value of every key',
-        ],
+        choices: ['Only the changes from now on', 'Every change that it missed', 'The current value of every key'],
         right: 1,
       },
       reveal: receives(2),
@@ -211,6 +205,7 @@ export const v2Watch: Lesson = {
   id: 'v2-watch',
   title: 'A watcher falls behind: v2 and v3',
   summary: 'Why etcd’s old API could not guarantee what the new one does.',
+  shows: { subjects: ['watches'] },
   runs: [
     { name: 'with v2', scenario: 'recorded-v2-watches', seed: '5' },
     { name: 'with v3', scenario: 'lesson-v2-watch', seed: '1' },
@@ -221,11 +216,12 @@ export const v2Watch: Lesson = {
       waits: 'a program to be busy for a long time',
       when: lastBeforeAbsence,
       camera: { beforeMs: 150, afterMs: 150 },
+      terms: ['etcd has an old API, *v2*, and a current one, *v3*. The other lessons use v3.'],
       text: ({ run, at }) =>
         t`${slow} runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change. It has just received change ${noteAt(run, at).event.index}, and takes eleven seconds to process it. The other clients keep writing.`,
       question: {
         prompt: 'How much history does a member keep for v2 watchers?',
-        choices: ['All of it', 'The last 1,000 changes, across all keys', 'Nothing'],
+        choices: ['Whatever a watcher has not read yet', 'The last 1,000 changes of all keys together', 'The last 1,000 changes of each key'],
         right: 1,
       },
       reveal: overwritten,
@@ -247,7 +243,7 @@ export const v2Watch: Lesson = {
         t`${slow} has finished its work and requests the change after the last one that it received.`,
       question: {
         prompt: 'What does it get?',
-        choices: ['All missed changes, in order', 'The last 1,000 changes', 'An error'],
+        choices: ['All missed changes, in order', 'The last 1,000 changes', 'An error, and no changes'],
         right: 2,
       },
       reveal: requests(401),
@@ -269,7 +265,7 @@ export const v2Watch: Lesson = {
       text: 'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.',
       question: {
         prompt: 'Which of the missed changes will it receive?',
-        choices: ['None: it sees only their end result', 'All, a little later', 'Every tenth'],
+        choices: ['None: it sees only their end result', 'All of them, but a little later', 'Those that are among the last 1,000'],
         right: 0,
       },
       reveal: requests(null),
@@ -290,7 +286,7 @@ export const v2Watch: Lesson = {
       text: 'This run uses the v3 API. c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
       question: {
         prompt: 'What does c2 get?',
-        choices: ['An error', 'The current values', 'All missed changes, in order'],
+        choices: ['An error, as with v2', 'Only the current value of each key', 'All missed changes, in order'],
         right: 2,
       },
       reveal: receivesBatch,

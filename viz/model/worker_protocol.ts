@@ -4,6 +4,7 @@ import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import type { MemberRecording, RecordRequest } from './member_recording.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
@@ -113,7 +114,8 @@ export type WorkerRequest =
   | FinishRequest
   | GalleryRequest
   | SwarmRequest
-  | InspectRequest;
+  | InspectRequest
+  | RecordRequest;
 
 /** A progress update. The worker may send any number before its response. */
 interface RunProgress {
@@ -209,6 +211,7 @@ export type WorkerMessage =
   | RunFailure
   | Catalogue
   | MemberInspection
+  | MemberRecording
   | Gallery
   | SwarmReport;
 
