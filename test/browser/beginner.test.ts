@@ -24,7 +24,7 @@ describePage('a beginner’s path', (stage) => {
     ['en', 1920, 1080, /One program for that is called etcd/],
     ['zh', 390, 844, /有一个这样的程序，名叫 etcd/],
   ] as const)(
-    'from the start page to the majority lesson uses no term before defining it: %s at %i',
+    'from the start page to the lesson on the log uses no term before defining it: %s at %i',
     { timeout: 180_000 },
     async (language, width, height, etcdExplained) => {
       const { page, errors } = await stage.browser.open(`${stage.home}?lang=${language}`, {
@@ -61,7 +61,7 @@ describePage('a beginner’s path', (stage) => {
         return goOn();
       };
       await goOn();
-      expect(page.url()).toContain('lesson=majority&step=4');
+      expect(page.url()).toContain('lesson=log&step=4');
       expect(errors).toEqual([]);
       await page.close();
     },

@@ -4,7 +4,7 @@ import { runnerImport } from 'vite';
 import { root } from '../tidy/sources.ts';
 
 /**
- * `npm run bench:page [-- EVENTS]` compares the viewer's performance with its targets. Vite loads the
+ * `npm run bench:page [-- EVENTS | stage]` compares the viewer's performance with its targets. Vite loads the
  * benchmark, because it imports viewer sources that need a bundler.
  */
 async function main(): Promise<void> {

@@ -17,7 +17,7 @@ describePage('a lesson', (stage) => {
     expect(await page.locator('.curtain').isVisible()).toBe(true);
     expect(await page.locator('.lesson-next').isDisabled()).toBe(true);
     const first = await step(page);
-    await page.locator('.choice', { hasText: 'It becomes leader' }).click();
+    await page.locator('.choice', { hasText: 'It declares itself leader' }).click();
     expect(await page.locator('.choice.wrong, .choice.right').count()).toBe(2);
     expect(await page.locator('.lesson-check').textContent()).toMatch(/^\u2713 Checked in this run/);
     expect(await page.evaluate(`document.activeElement.className`)).toContain('lesson-answer');

@@ -48,6 +48,9 @@ const metrics = {
   memory: target('memory', 'MB', 250),
   // A frame at 60 Hz is 16.7 ms. The rest allows for jitter in the display clock.
   stage5: target('stage, 5 machines, frame', 'ms', 17),
+  // Unlike the frame time, this does not depend on what else the machine is doing.
+  stage5Script: target('  its script CPU time', 'ms', 4),
+  stage5Task: target('  its main thread CPU time', 'ms', 12),
   stage51: target('stage, 51 machines, frame', 'ms', 33.4),
 };
 
@@ -77,12 +80,21 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
   const { page: other } = await browser.open(home);
   metrics.lines.values.push((await measureLoad(other, 'trace=traces/bench.jsonl.gz')).loadMs);
   await other.close();
+}
+
+async function stageRound(browser: TestBrowser, home: string): Promise<void> {
   for (const [members, { values }] of [
     [5, metrics.stage5],
     [51, metrics.stage51],
   ] as const) {
     const { page: film } = await browser.open(home);
-    values.push(await measureStage(film, `trace=traces/stage${members}.detcd&stage&t=3000000000`));
+    const link = `trace=traces/stage${members}.detcd&stage&t=3000000000`;
+    const { frameMs, scriptMs, taskMs } = await measureStage(film, link);
+    values.push(frameMs);
+    if (members === 5) {
+      metrics.stage5Script.values.push(scriptMs);
+      metrics.stage5Task.values.push(taskMs);
+    }
     await film.close();
   }
 }
@@ -94,7 +106,8 @@ function linesOf(run: ReturnType<typeof syntheticRun>): Buffer {
 
 async function main(): Promise<void> {
   if (missingBrowser !== null) throw new Error(missingBrowser);
-  const events = Number(process.argv[2] ?? 1_000_000);
+  const isStageOnly = process.argv[2] === 'stage';
+  const events = isStageOnly ? 1000 : Number(process.argv[2] ?? 1_000_000);
   const run = syntheticRun({ events });
   const files = new PageFiles();
   files.write('bench.detcd', gzipSync(encodeRunFile(run)));
@@ -119,12 +132,16 @@ async function main(): Promise<void> {
     `${events.toLocaleString('en-US')} events; ${cpus().length} cores, load ${busy.toFixed(1)} before the first round\n`,
   );
   try {
-    for (let i = 0; i < rounds; i++) await round(browser, home, events, run.info.summary.virtualNs);
+    for (let i = 0; i < rounds; i++) {
+      if (!isStageOnly) await round(browser, home, events, run.info.summary.virtualNs);
+      await stageRound(browser, home);
+    }
   } finally {
     await browser.close();
     await files.close();
   }
   for (const { name, unit, limit, values } of Object.values(metrics)) {
+    if (values.length === 0) continue;
     const best = Math.min(...values);
     const shown = `${best.toFixed(1)} ${unit}`.padStart(12);
     const all = values.map((value) => value.toFixed(1)).join(', ');

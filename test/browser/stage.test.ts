@@ -4,6 +4,7 @@ import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
 import { measureStage, measureZoom } from './page_metrics.ts';
+import { measureLabels } from './stage_labels.ts';
 import { describePage } from './viewer_fixture.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
@@ -14,19 +15,16 @@ const leader = '.ring-machines [aria-label*="leader"]';
  */
 async function hardToRead(page: Page): Promise<string[]> {
   await page.waitForSelector('.ring-machines circle:visible');
-  await drawn(page);
-  return page.evaluate(`(() => {
+  const { problems } = await measureLabels(page);
+  const covered = await page.evaluate<string[]>(`(() => {
     const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => each.getBoundingClientRect().width > 0);
-    const small = all('.ring-labels text').filter((text) => text.getAttribute('font-size') * text.getScreenCTM().a < 11);
-    const discs = all('.ring-machines circle');
-    const apart = (a, b) => Math.hypot(a.cx.baseVal.value - b.cx.baseVal.value, a.cy.baseVal.value - b.cy.baseVal.value);
-    const touching = discs.filter((a) => discs.some((b) => a !== b && apart(a, b) < 2 * a.r.baseVal.value));
     const covered = all('.from-zero .choice:enabled, .lesson-show, .lesson-next').filter((button) => {
       const { x, width, bottom } = button.getBoundingClientRect();
       return !button.contains(document.elementFromPoint(x + width / 2, bottom - 3));
     });
-    return [...small, ...touching, ...covered].map((each) => each.getAttribute('aria-label') ?? each.textContent);
+    return covered.map((each) => each.textContent);
   })()`);
+  return [...problems, ...covered];
 }
 
 /** Returns a metric's share of the main thread's CPU time during `work`. Machine load does not affect it. */
@@ -48,7 +46,7 @@ describePage('the stage on a phone', (stage) => {
     await page.setViewportSize({ width: 390, height: 844 });
     await page.goto(`${stage.home}?lang=${lang}&theme=${theme}`);
     await page.locator('a[href="#lesson=agree"]').click();
-    for (const steps of [3, 2, 2, 2, 3]) {
+    for (const steps of [4, 2, 2, 2, 3, 3]) {
       for (let turn = 0; turn < 2 * steps; turn++) {
         await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
         expect(await hardToRead(page), page.url()).toEqual([]);
@@ -90,8 +88,8 @@ describePage('the stage', (stage) => {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector('.ring-machines circle');
-    expect(await page.locator('.ring-legend text').allTextContents()).toEqual(
-      expect.arrayContaining(['vote', 'heartbeat', 'response', 'number and colour: the term']),
+    expect(await page.locator('.ring-labels text').allTextContents()).toEqual(
+      expect.arrayContaining(['vote', 'heartbeat', 'response', 'election timer']),
     );
     for (const [width, height] of [
       [1280, 720],
@@ -244,12 +242,41 @@ describePage('the stage', (stage) => {
     await page.locator('.to-stage').click();
     await page.locator('.lesson').focus();
     await page.keyboard.press('b');
-    await page.waitForSelector('.ring-machines [aria-label*="pre-vote"]');
+    await page.waitForSelector('.ring-machines [aria-label*="candidate"]');
     expect(await page.locator('.choice').nth(1).getAttribute('aria-pressed')).toBe('true');
     expect(await end()).toBeGreaterThan(before);
     expect((await page.locator('.lesson-next').boundingBox())?.y).toBeLessThan(650);
     await page.keyboard.press('PageDown');
     expect(page.url()).toContain('step=2');
+    await page.close();
+  });
+
+  it('in a lesson reveals an answer only after its animation, which can be skipped', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#lesson=agree&step=3`);
+    await page.waitForSelector('.ring-machines circle');
+    // Record what the stage shows at the moment when the answer appears.
+    await page.evaluate(`new MutationObserver(() => {
+      if (document.querySelector('.lesson-answer, .choice.right')) window.news ??= document.querySelector('.ring-news').textContent;
+    }).observe(document.querySelector('.lesson'), { childList: true })`);
+    await page.locator('.ring-bar select').selectOption('4');
+    await page.locator('.choice').first().click();
+    await page.waitForSelector('.lesson-answer');
+    expect(await page.evaluate('window.news')).toBe('c2 receives: x = 1');
+    await page.locator('.ring-bar select').selectOption('0.25');
+    await page.locator('.lesson-next').click();
+    await page.locator('.choice').first().click();
+    expect(await page.locator('.lesson-next').isDisabled()).toBe(true);
+    await page.getByRole('button', { name: 'Skip' }).click();
+    await page.waitForSelector('.lesson-answer');
+    await page.locator('.ring-news', { hasText: 'c2 receives: no reply' }).waitFor();
+    expect([...(await axeViolations(page)), ...errors]).toEqual([]);
+    await page.close();
+  });
+
+  it('replays a run that was opened without its views, to draw its real timers and commands', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#scenario=lesson-election&seed=1&stage&t=2500000000`);
+    await page.waitForSelector('.ring-timers circle');
+    expect(await page.locator('.ring-labels').textContent()).toMatch(/key1 = v\d/);
     await page.close();
   });
 
@@ -277,7 +304,7 @@ describePage('the stage', (stage) => {
     await page.setViewportSize({ width: 1280, height: 720 });
     const unknown = /member|cluster|\blog\b|entr[yi]|commit|append|\back\b|seed|serializable|pre-vote/i;
     const lessons = [
-      ['Why agree at all?', 3, /leader|follower|term|vote/],
+      ['Why agree at all?', 4, /leader|follower|term|vote/],
       ['One machine dies', 2, /leader|follower|term|vote/],
       ['A leader', 2, /\bterm/],
       ['A term', 2, /majority/],

@@ -67,7 +67,7 @@ describePage('screenshots of the stage', (stage) => {
       await page.evaluate(
         `document.querySelector('.ring-view')?.remove(); location.hash = ${JSON.stringify(link)}`,
       );
-      await page.waitForSelector('.ring-machines circle');
+      await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
       await drawn(page);
       const shot = await page.screenshot({ clip: { x: 0, y: 0, ...size }, animations: 'disabled' });
       expect.soft(differs(fileURLToPath(new URL(`stage-${name}.png`, folder)), shot), name).toBeNull();

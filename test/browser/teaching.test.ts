@@ -55,7 +55,7 @@ describePage('teaching features', (stage) => {
     await page.keyboard.press('PageDown');
     await page.waitForSelector('.lesson-home');
     await page.keyboard.press('PageDown');
-    await notes.getByRole('heading', { name: '1 of 4: An election timer expires' }).waitFor();
+    await notes.getByRole('heading', { name: '1 of 3: Two changes at once' }).waitFor();
     await page.waitForSelector('.ring-logs rect');
     expect(await page.locator('.buttons').isVisible()).toBe(false);
     await page.keyboard.press('Escape');
@@ -75,6 +75,7 @@ describePage('teaching features', (stage) => {
     await page.getByRole('button', { name: /^Copy a link/ }).click();
     await page.waitForFunction('window.wasSeen');
     await page.keyboard.press('s');
+    await page.waitForSelector('.ring-view:not([aria-busy])');
     await page.locator('.ring-bar input').fill('3456');
     const there = await machines(page);
     expect(there.join()).toContain('down');
@@ -94,7 +95,7 @@ describePage('teaching features', (stage) => {
     expect(frame.replaceAll('&amp;', '&')).toContain(`src="${link}&embed"`);
     await page.goto('about:blank');
     await page.goto(`${link}&embed`);
-    await page.waitForSelector('.ring-machines circle');
+    await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
     expect([await machines(page), await page.locator('.ring-bar b').textContent()]).toEqual([
       there,
       '3.456 s',

@@ -100,14 +100,16 @@ function placeRing(
   { chipHeight, sides }: Cast,
 ): [number, Point][] {
   const { length } = machines;
-  const firstAngle = length === 4 ? -Math.PI / 4 : length === 2 && sides.length === 1 ? -Math.PI / 2 : 0;
+  const firstAngle = length === 2 && sides.length === 1 ? -Math.PI / 2 : length === 2 || length === 4 ? -Math.PI / 4 : 0;
   const angles = machines.map((_, at) => firstAngle + (2 * Math.PI * at) / length);
   const [xs, ys] = [stretched(angles.map(Math.sin)), stretched(angles.map((angle) => -Math.cos(angle)))];
   const top = box.y + radius + rim + headroom;
   const roomY = Math.max(0, box.y + box.height - top - radius - Math.max(rim, chipHeight));
   const roomX = Math.max(0, box.width - 8 - Math.max(2 * (radius + rim), chipHeight > 0 ? chipsWidth : 0));
-  // Keep the ring roughly round in a very wide or very tall box.
-  const spanX = Math.min(roomX, Math.max(1.7 * roomY, length > 4 ? 420 : 260));
+  // Keep the ring roughly round in a very wide or very tall box. A side of two is a column, which slants if
+  // it is low.
+  const wanted = length === 2 && sides.length > 1 ? Math.max(0, 260 - roomY) : Math.max(1.7 * roomY, length > 4 ? 420 : 300);
+  const spanX = Math.min(roomX, wanted);
   const spanY = length === 2 ? Math.min(roomY, 300) : Math.min(roomY, Math.max(1.2 * spanX, 200));
   return machines.map((id, at) => [
     id,

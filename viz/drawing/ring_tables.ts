@@ -8,7 +8,7 @@ import { remainingMs } from '../model/views.ts';
 import { type Attributes, type Box, type RingCanvas, textWidth, tint } from './ring_canvas.ts';
 import { watchProgress } from './ring_clients.ts';
 import { colorsOf, type Instant, type MachineState, type Subject } from './ring_frame.ts';
-import { inkOn, termColor } from './theme.ts';
+import { inkOn, type Palette } from './theme.ts';
 
 /** A table whose size is known before it has a place. */
 export interface Table {
@@ -118,6 +118,12 @@ function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: 
   return Array.from({ length: slots }, (_, at) => Math.max(1, first) + at);
 }
 
+/** The colour of a term's entries. Term 2 is a cluster's first, so it gets the usual colour of data. */
+function entryColor(palette: Palette, term: number): string {
+  const { data, watch, client, vote } = colorsOf(palette);
+  return [palette.good, palette.faint, data, watch, client, vote][term % 6] as string;
+}
+
 /** An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is committed. */
 function logTable(instant: Instant, hasCommands: boolean): Table {
   const { canvas, machines, plain } = instant;
@@ -131,22 +137,22 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     return { indexes: indexesInSight(logs, slots, plain !== null), slots, pitch: (width - overflow) / slots };
   };
   const looksOf = (color: string, isCommitted: boolean, isDurable: boolean): Attributes => ({
-    fill: isCommitted && isDurable ? color : isDurable ? tint(palette, color) : palette.background,
+    fill: isCommitted && isDurable ? tint(palette, color, 0.4) : palette.background,
     stroke: color,
     ...(!isDurable && { 'stroke-dasharray': '3 3' }),
   });
-  const drawEntry = ({ index, term, command }: LogEntryView, log: LogView, cell: Box): void => {
-    const color = plain === null ? termColor(palette, term) : colorsOf(palette).data;
+  const drawEntry = ({ index, term, command, isInternal }: LogEntryView, log: LogView, cell: Box): void => {
+    const color = plain === null ? entryColor(palette, term) : colorsOf(palette).data;
     const isCommitted = index <= log.commitIndex;
     // Beginners only learn whether an entry is committed.
     const isDurable = plain === null ? index <= (log.durableIndex ?? Infinity) : isCommitted;
     canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(color, isCommitted, isDurable) });
-    const [fill, y] = [isCommitted && isDurable ? inkOn(color) : palette.ink, middleOf(cell)];
+    const [fill, y] = [palette.ink, middleOf(cell)];
     if (!hasCommands) return void canvas.write(String(term), { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
     const termWidth = plain === null ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' }) : 0;
     const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
-    const tight = textWidth(text, size) > widthMax - 4 ? text.replace(' = ', '=') : text;
-    canvas.write(tight, { x: cell.x + (cell.width + termWidth) / 2, y }, { size, fill, widthMax });
+    const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(' = ', '=') : text;
+    canvas.write(tight, { x: cell.x + (cell.width + termWidth) / 2, y }, { size, fill, weight: isInternal === true ? 400 : 600, widthMax });
   };
   const drawLog = (log: LogView, box: Box): void => {
     const { indexes, slots, pitch } = gridOf(box);

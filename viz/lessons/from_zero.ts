@@ -445,7 +445,7 @@ const majority: Lesson = {
             succeeded(run, put) &&
             itsReturn(run, put) < at &&
             holders(run, shown, 3).length === 5 &&
-            run.members.every(({ id }) => stateOf(run, id, shown).revision === 3)
+            run.members.every(({ id }) => run.views?.at(id, nsOf(run, shown))?.view.data?.version === 3)
           );
         },
       },

@@ -105,7 +105,7 @@ export const watchResume: Lesson = {
       text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {
         prompt: 'What does c2 get?',
-        choices: ['Only the changes from now on', 'Every change that it missed', 'The current value of every key'],
+        choices: ['Only the changes from now on', 'Every change since its last one', 'The current value of every key'],
         right: 1,
       },
       reveal: receives(2),

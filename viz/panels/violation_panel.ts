@@ -2,7 +2,7 @@
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
-import { evidenceOf } from '../model/evidence.ts';
+import { evidenceOf, explanationOf } from '../model/evidence.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
@@ -76,11 +76,13 @@ function turner(session: Session, at: number, count: number): HTMLElement {
   );
 }
 
+/** The causes that are at most this long before the evidence are shown with it. */
 const beforeNs = 200_000_000;
+const chainNsMin = 1_000_000;
 
 /**
  * Zooms to the operations of violation number `at`, and selects the first. For a violation without
- * operations, zooms to its evidence and selects the first event of that.
+ * operations, zooms to its evidence and the causes just before that, and selects the first evidence.
  */
 export function showViolation(session: Session, at: number): void {
   const { model } = session;
@@ -98,7 +100,9 @@ export function showViolation(session: Session, at: number): void {
       evidence.length === 0
         ? [violation.atNs - beforeNs, violation.atNs]
         : [Math.min(...timesNs), Math.max(...timesNs)];
-    session.show(windowAround(fromNs, toNs, model.durationNs, 1.5 * beforeNs));
+    const causesNs = (explanationOf(model, violation)?.steps ?? []).map(({ atNs }) => atNs);
+    const chainNs = Math.min(fromNs, ...causesNs.filter((atNs) => atNs >= fromNs - beforeNs));
+    session.show(windowAround(chainNs, toNs, model.durationNs, chainNs < toNs ? chainNsMin : 1.5 * beforeNs));
     session.select(evidence[0] ?? -1);
     return;
   }

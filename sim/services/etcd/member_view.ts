@@ -76,7 +76,7 @@ export class MemberViewer {
     const values: [string, string][] = [];
     let visited = 0;
     store.visitHistories((key, generations) => {
-      const pair = generations.at(-1)?.ended === true ? undefined : store.pairAt(key, version);
+      const pair = generations.at(-1)?.ended === true ? undefined : unlessDamaged(() => store.pairAt(key, version));
       if (pair !== undefined) values.push([shorten(key), shorten(pair.value)]);
       return values.length < keysMax && ++visited < keysVisitedMax;
     });
@@ -131,7 +131,16 @@ export class MemberViewer {
   }
 }
 
-const shorten = (bytes: ByteString): string => toText(bytes.slice(0, textMax) as ByteString);
+const shorten = (bytes: ByteString | undefined): string => toText((bytes ?? '').slice(0, textMax) as ByteString);
+
+/** Returns undefined if a disk fault has damaged what `read` reads. The member will find that out by itself. */
+function unlessDamaged<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
 
 function leasesOf({ lessor }: MemberState): LeaseView[] {
   return lessor
@@ -155,7 +164,7 @@ function commandOf(entry: Entry, { ids }: MemberState): Pick<LogEntryView, 'comm
   if (entry.type !== EntryType.normal) {
     // A new cluster starts its log with its own members, in term 1.
     if (entry.term === 1) return { command: 'setup', isInternal: true };
-    const change = confChangeOf(entry, ids);
+    const change = unlessDamaged(() => confChangeOf(entry, ids)) ?? { changes: [] };
     const changes = 'changes' in change ? change.changes : [change];
     return { command: changes.map(({ type, nodeId }) => `${changeNames[type]} n${nodeId}`).join(', ') };
   }
