@@ -166,6 +166,7 @@ export class Run {
         worldSeed,
         injector,
         parameters: request,
+        nemesisOptions: typeof scenario.nemesis === 'function' ? null : (scenario.nemesis ?? {}),
         reload: () => reload?.().machines[group.name],
         spawn: (runtime, options) =>
           group.machines.map((number) => {
@@ -257,7 +258,7 @@ export class Run {
     return this.machines.map(({ disk }) => disk);
   }
 
-  private get machines(): VirtualMachine[] {
+  get machines(): VirtualMachine[] {
     return this.world.endpoints.filter((endpoint) => endpoint instanceof VirtualMachine);
   }
 
@@ -455,6 +456,7 @@ export class Run {
   private check(): RunInfo {
     const { services, state, world } = this;
     const { scenario } = this.request;
+    world.end(services.flatMap(({ service, machines }) => (service.collapsed === true ? machines : [])));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
     if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)
@@ -546,6 +548,8 @@ export class Run {
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
       ...(world.warnings.size > 0 && { warnings: [...world.warnings.values()] }),
+      ...(world.modules.size > 0 && { modules: [...world.modules] }),
+      ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
       digest: world.trace.digestText,
     };
   }

@@ -74,6 +74,10 @@ export interface FileEntry {
   readonly isDirectory: boolean;
   /** The size in bytes. */
   readonly size: number;
+  /** The permission bits (default 0o755 for a directory, and 0o644 for a file). */
+  readonly mode?: number;
+  /** Set if the file is a symbolic link. */
+  readonly target?: string;
 }
 
 /**
@@ -336,11 +340,16 @@ export class Tree {
     const layer = this.lower as LowerLayer;
     const entry = layer.find(path);
     if (entry === null) return undefined;
-    if (entry.isDirectory) return graftDirectory(directory, name, path);
-    const file = new VirtualFile();
-    inodeOf(file).lowerFile = { layer, path, size: entry.size };
-    graft(directory, name, file);
-    return file;
+    const { isDirectory, size, mode, target } = entry;
+    let node: Node;
+    if (isDirectory) node = graftDirectory(directory, name, path);
+    else {
+      node = target === undefined ? new VirtualFile() : specialFile('symlink', target);
+      if (target === undefined) inodeOf(node).lowerFile = { layer, path, size };
+      graft(directory, name, node);
+    }
+    if (mode !== undefined) inodeOf(node).mode = mode;
+    return node;
   }
 
   /** Moves a lower file's bytes to the disk, so that they can be changed. */
