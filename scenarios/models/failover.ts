@@ -308,7 +308,10 @@ const staleRead: ModelScenario = {
     yield* connection.read('/x');
     yield* client.sleep(client.number === 1 ? 1000 : 1100);
     if (client.number === 1)
-      return client.note('stored', (yield* connection.request({ op: 'create', path: '/x', data: '1' })) !== null);
+      return client.note(
+        'stored',
+        (yield* connection.request({ op: 'create', path: '/x', data: '1' })) !== null,
+      );
     client.note('found', Boolean(yield* connection.read('/x')));
     yield* connection.request({ op: 'sync' });
     client.note('found', Boolean(yield* connection.read('/x')));

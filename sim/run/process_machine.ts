@@ -131,7 +131,9 @@ export class ProcessMachine extends VirtualMachine {
 
   override inspect(): MachineView | null {
     const { process } = this.receiverFor('inspect');
-    return process?.inspect === undefined ? null : checkView(process.inspect(), this.sharedWorld.nameOf(this.number));
+    return process?.inspect === undefined
+      ? null
+      : checkView(process.inspect(), this.sharedWorld.nameOf(this.number));
   }
 
   /** Returns the first running process that has this handler, or else any running process. */

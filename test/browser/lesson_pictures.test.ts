@@ -45,34 +45,49 @@ describePage('the picture of a lesson', (stage) => {
   const staged = lessons.filter(({ view }) => view === undefined);
   const cases = [
     ...staged.map((lesson) => ({ ...lesson, lang: 'en', theme: 'light' })),
-    ...staged.filter(({ id }) => /^(?:majority|replication|quota)$/.test(id)).map((lesson) => ({ ...lesson, lang: 'zh', theme: 'dark' })),
+    ...staged
+      .filter(({ id }) => /^(?:majority|replication|quota)$/.test(id))
+      .map((lesson) => ({ ...lesson, lang: 'zh', theme: 'dark' })),
   ];
 
-  it.for(cases)('$id in $lang shows its subject, and no label overlaps or is clipped', { timeout: 180_000 }, async ({ id, steps, lang, theme }) => {
-    const { page, errors } = await stage.browser.open(`${stage.home}?lang=${lang}&theme=${theme}#lesson=${id}`, {
-      reducedMotion: 'reduce',
-    });
-    const seen = sizes.map((): string[] => []);
-    for (let turn = 0; turn < 2 * steps.length; turn++) {
-      await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
-      await page.waitForSelector('.ring-machines circle', { state: 'attached' });
-      const text = (await page.locator('.lesson > h3 ~ p').first().textContent()) ?? '';
-      // Start with the size that the window already has.
-      for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
-        const size = sizes[at] as (typeof sizes)[number];
-        await page.setViewportSize(size);
-        const { problems, texts } = await measureLabels(page);
-        const name = `${id}-${lang}-${size.width}-${Math.floor(turn / 2) + 1}${turn % 2 === 0 ? 'q' : 'r'}`;
-        const unseen = text.match(/\b[nc]\d\b/g)?.filter((each) => !texts.includes(each)) ?? [];
-        expect.soft([...problems, ...unseen.map((each) => `not drawn: ${each}`)], name).toEqual([]);
-        seen[at]?.push(texts.join('|'));
-        if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}.jpg`), quality: 85 });
+  it.for(cases)(
+    '$id in $lang shows its subject, and no label overlaps or is clipped',
+    { timeout: 180_000 },
+    async ({ id, steps, lang, theme }) => {
+      const { page, errors } = await stage.browser.open(
+        `${stage.home}?lang=${lang}&theme=${theme}#lesson=${id}`,
+        {
+          reducedMotion: 'reduce',
+        },
+      );
+      const seen = sizes.map((): string[] => []);
+      for (let turn = 0; turn < 2 * steps.length; turn++) {
+        await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
+        await page.waitForSelector('.ring-machines circle', { state: 'attached' });
+        const text = (await page.locator('.lesson > h3 ~ p').first().textContent()) ?? '';
+        // Start with the size that the window already has.
+        for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
+          const size = sizes[at] as (typeof sizes)[number];
+          await page.setViewportSize(size);
+          const { problems, texts } = await measureLabels(page);
+          const name = `${id}-${lang}-${size.width}-${Math.floor(turn / 2) + 1}${turn % 2 === 0 ? 'q' : 'r'}`;
+          const unseen = text.match(/\b[nc]\d\b/g)?.filter((each) => !texts.includes(each)) ?? [];
+          expect.soft([...problems, ...unseen.map((each) => `not drawn: ${each}`)], name).toEqual([]);
+          seen[at]?.push(texts.join('|'));
+          if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}.jpg`), quality: 85 });
+        }
+        await page.keyboard.press('PageDown');
       }
-      await page.keyboard.press('PageDown');
-    }
-    for (const pattern of lang === 'en' ? (subjects[id] ?? [/add this lesson to `subjects`/]) : [])
-      for (const pictures of seen) expect.soft(pictures.some((each) => pattern.test(each)), String(pattern)).toBe(true);
-    expect(errors).toEqual([]);
-    await page.close();
-  });
+      for (const pattern of lang === 'en' ? (subjects[id] ?? [/add this lesson to `subjects`/]) : [])
+        for (const pictures of seen)
+          expect
+            .soft(
+              pictures.some((each) => pattern.test(each)),
+              String(pattern),
+            )
+            .toBe(true);
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
 });

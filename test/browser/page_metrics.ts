@@ -46,7 +46,11 @@ export function measureZoom(page: Page, durationNs: number, frames = 180): Promi
 }
 
 /** Measures the stage's mean frame duration in ms, at 1920x1080 and normal speed. */
-export async function measureStage(page: Page, link: string, frames = 300): Promise<Record<'frameMs' | 'scriptMs' | 'taskMs', number>> {
+export async function measureStage(
+  page: Page,
+  link: string,
+  frames = 300,
+): Promise<Record<'frameMs' | 'scriptMs' | 'taskMs', number>> {
   await page.setViewportSize({ width: 1920, height: 1080 });
   await page.evaluate(`location.hash = ${JSON.stringify(link)}`);
   await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle', { timeout: 300_000 });
@@ -64,7 +68,8 @@ export async function measureStage(page: Page, link: string, frames = 300): Prom
     return (now - began) / ${frames};
   })()`);
   const { metrics } = await session.send('Performance.getMetrics');
-  const perFrameMs = (of: string): number => (1000 * (metrics.find(({ name }) => name === of)?.value ?? Number.NaN)) / (frames + 31);
+  const perFrameMs = (of: string): number =>
+    (1000 * (metrics.find(({ name }) => name === of)?.value ?? Number.NaN)) / (frames + 31);
   return { frameMs, scriptMs: perFrameMs('ScriptDuration'), taskMs: perFrameMs('TaskDuration') };
 }
 

@@ -274,7 +274,9 @@ describePage('the stage', (stage) => {
   });
 
   it('replays a run that was opened without its views, to draw its real timers and commands', async () => {
-    const { page } = await stage.browser.open(`${stage.home}#scenario=lesson-election&seed=1&stage&t=2500000000`);
+    const { page } = await stage.browser.open(
+      `${stage.home}#scenario=lesson-election&seed=1&stage&t=2500000000`,
+    );
     await page.waitForSelector('.ring-timers circle');
     expect(await page.locator('.ring-labels').textContent()).toMatch(/key1 = v\d/);
     await page.close();

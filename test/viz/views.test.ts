@@ -25,12 +25,15 @@ function modelWithViews(request: RunRequest): RunModel {
 }
 
 describe('the views of machines', () => {
-  it.each(['recorded-majority-crash', 'lesson-lease-expiry', 'lesson-cut-redis'])('do not change a run of %s', (name) => {
-    const request = requestOf(name, { durationMs: 2500 });
-    const { file, views } = runWithViews(request);
-    expect(views.length).toBeGreaterThan(0);
-    expect(file.info.digest).toBe(runScenario(request).info.digest);
-  });
+  it.each(['recorded-majority-crash', 'lesson-lease-expiry', 'lesson-cut-redis'])(
+    'do not change a run of %s',
+    (name) => {
+      const request = requestOf(name, { durationMs: 2500 });
+      const { file, views } = runWithViews(request);
+      expect(views.length).toBeGreaterThan(0);
+      expect(file.info.digest).toBe(runScenario(request).info.digest);
+    },
+  );
 
   it('have etcd’s real election timers: they differ, and the first runs out when its member campaigns', () => {
     const run = modelWithViews(requestOf('lesson-leaders-die', { durationMs: 2500 }));
@@ -45,8 +48,15 @@ describe('the views of machines', () => {
   });
 
   const ownProtocol = (inspect: () => MachineView): RunRequest => {
-    const machines = { first: callback(() => ({}), { count: 1 }), own: callback(() => ({ inspect }), { count: 2 }) };
-    return { scenario: withDefaults({ machines, durationMs: 200, *nemesis() {} }, 'own'), seed: '1', bugs: [] };
+    const machines = {
+      first: callback(() => ({}), { count: 1 }),
+      own: callback(() => ({ inspect }), { count: 2 }),
+    };
+    return {
+      scenario: withDefaults({ machines, durationMs: 200, *nemesis() {} }, 'own'),
+      seed: '1',
+      bugs: [],
+    };
   };
 
   it('of a callback program name members by their number in the whole run', () => {

@@ -81,7 +81,10 @@ export class Ring {
     const ids = clients.map(({ id }) => id);
     const target = layOut(area, {
       ...sizes,
-      sides: network.sides.map((side) => ({ ...side, clients: side.clients.filter((id) => ids.includes(id)) })),
+      sides: network.sides.map((side) => ({
+        ...side,
+        clients: side.clients.filter((id) => ids.includes(id)),
+      })),
       clients: ids,
       radiusMax: canvas.isSmall ? 36 : plain === null ? 48 : 56,
     });
@@ -91,10 +94,15 @@ export class Ring {
     pictures.set(element, picture);
     const isStill = view.offscreen === undefined && reducedMotion().matches;
     const { motion } = picture;
-    const layout = motion.follow(target, view.offscreen?.nowMs ?? performance.now(), isStill || size !== picture.size);
+    const layout = motion.follow(
+      target,
+      view.offscreen?.nowMs ?? performance.now(),
+      isStill || size !== picture.size,
+    );
     picture.size = size;
     cancelAnimationFrame(picture.frame);
-    if (motion.distance > 0 && view.offscreen === undefined) picture.frame = requestAnimationFrame(() => this.draw());
+    if (motion.distance > 0 && view.offscreen === undefined)
+      picture.frame = requestAnimationFrame(() => this.draw());
 
     const frame = { ...instant, ...sizes, ...layout };
     // Floating labels come last, because they avoid everything that is drawn before them.
@@ -111,7 +119,9 @@ export class Ring {
     const { plain } = view;
     const machines = model.machines.map((lane) => machineState(model, lane, atNs, plain));
     const focus = view.focus ?? { subjects: plain === null ? subjectsOf(machines, canvas) : ['values'] };
-    const clients = this.clientsFor(Math.max(1, Math.min(clientsMax, Math.floor(canvas.width / clientPitchMin))));
+    const clients = this.clientsFor(
+      Math.max(1, Math.min(clientsMax, Math.floor(canvas.width / clientPitchMin))),
+    );
     return { canvas, model, atNs, plain, focus, machines, clients, network: networkAt(model, atNs) };
   }
 
@@ -119,14 +129,17 @@ export class Ring {
     const { clients } = this.model;
     const wanted = (this.view.clients ?? []).slice(0, room);
     const isChosen = ({ name }: Lane): boolean => wanted.includes(name);
-    return clients.length > Math.min(room, 3) && clients.some(isChosen) ? clients.filter(isChosen) : clients.slice(0, room);
+    return clients.length > Math.min(room, 3) && clients.some(isChosen)
+      ? clients.filter(isChosen)
+      : clients.slice(0, room);
   }
 
   /** Draws the tables below the ring, or next to it in a wide picture. Returns the area that is left. */
   private drawTablesAndLegend(instant: Instant): Box {
     const { canvas, focus, machines } = instant;
     const isOwnChoice = this.view.focus === undefined;
-    const hasLegend = isOwnChoice && instant.plain === null && !canvas.isSmall && this.model.members.length > 0;
+    const hasLegend =
+      isOwnChoice && instant.plain === null && !canvas.isSmall && this.model.members.length > 0;
     if (hasLegend) drawLegend(canvas);
     const [width, height] = [canvas.width, canvas.height - (hasLegend ? legendHeight : 0)];
     const isWide = width > 1.72 * height && width > 640;
@@ -155,13 +168,15 @@ export class Ring {
 }
 
 let reducedMotionQuery: MediaQueryList | undefined;
-const reducedMotion = (): MediaQueryList => (reducedMotionQuery ??= matchMedia('(prefers-reduced-motion: reduce)'));
+const reducedMotion = (): MediaQueryList =>
+  (reducedMotionQuery ??= matchMedia('(prefers-reduced-motion: reduce)'));
 
 const chipSubjects: readonly Subject[] = ['values', 'quorum', 'suspicions'];
 
 /** Returns the subjects on which some machine has something to show, the most important first. */
 function subjectsOf(machines: readonly MachineState[], { isSmall }: RingCanvas): Subject[] {
-  const has = (test: (view: MachineState['view']) => unknown): boolean => machines.some(({ view }) => Boolean(test(view)));
+  const has = (test: (view: MachineState['view']) => unknown): boolean =>
+    machines.some(({ view }) => Boolean(test(view)));
   const hasRoom = machines.length <= (isSmall ? 5 : 7);
   const found: Partial<Record<Subject, boolean>> = {
     suspicions: hasRoom && has(({ suspicions }) => suspicions),
@@ -169,7 +184,9 @@ function subjectsOf(machines: readonly MachineState[], { isSmall }: RingCanvas):
     log: true,
     ranges: true,
     leases: has(({ leases }) => leases?.length),
-    quota: has(({ quota }) => quota && (quota.alarm !== undefined || quota.sizeBytes > quota.limitBytes / 10)),
+    quota: has(
+      ({ quota }) => quota && (quota.alarm !== undefined || quota.sizeBytes > quota.limitBytes / 10),
+    ),
     watches: has(({ watches }) => watches?.length),
   };
   return (Object.keys(found) as Subject[]).filter((subject) => found[subject]);
@@ -180,7 +197,11 @@ function drawLegend(canvas: RingCanvas): void {
   const { palette } = canvas;
   const [size, y] = [12, canvas.height - legendHeight / 2 + 2];
   const items = [
-    ...groupNames.map((name, group) => ({ text: translated(name), stroke: groupColor(palette, group), isFilled: true })),
+    ...groupNames.map((name, group) => ({
+      text: translated(name),
+      stroke: groupColor(palette, group),
+      isFilled: true,
+    })),
     { text: t`response`, stroke: palette.muted, isFilled: false },
   ];
   const timer = t`election timer`;

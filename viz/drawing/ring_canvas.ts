@@ -120,10 +120,8 @@ export class RingCanvas {
     const { x, y, width, height } = box;
     if (x < 0 || y < 0 || x + width > this.width || y + height > this.height) return false;
     const touches = (disc: (typeof this.discs)[number]): boolean =>
-      Math.hypot(
-        Math.max(x - disc.x, 0, disc.x - x - width),
-        Math.max(y - disc.y, 0, disc.y - y - height),
-      ) < disc.radius;
+      Math.hypot(Math.max(x - disc.x, 0, disc.x - x - width), Math.max(y - disc.y, 0, disc.y - y - height)) <
+      disc.radius;
     return !this.boxes.some((other) => overlaps(box, other)) && !this.discs.some(touches);
   }
 
@@ -150,7 +148,14 @@ export class RingCanvas {
   /** Draws a chip in a box, and reserves the box. */
   chip({ text, fill, stroke, ink, isDashed }: Chip, box: Box, size: number): void {
     const dashes = isDashed === true && { 'stroke-dasharray': '3 3' };
-    this.add('chips', { ...box, rx: Math.min(8, box.height / 2.5), fill, stroke, 'stroke-width': 1.5, ...dashes });
+    this.add('chips', {
+      ...box,
+      rx: Math.min(8, box.height / 2.5),
+      fill,
+      stroke,
+      'stroke-width': 1.5,
+      ...dashes,
+    });
     const centre = { x: box.x + box.width / 2, y: box.y + box.height / 2 };
     const widthMax = box.width - chipPadding;
     this.write(text, centre, { size, weight: chipWeight, fill: ink ?? this.palette.ink, widthMax });
@@ -177,7 +182,12 @@ export class RingCanvas {
   /** Makes the element show this frame. */
   commit(element: SVGSVGElement): void {
     const viewBox = `0 0 ${Math.round(this.width)} ${Math.round(this.height)}`;
-    assign(element, { viewBox, 'stroke-linecap': 'round', 'stroke-linejoin': 'round', 'text-anchor': 'middle' });
+    assign(element, {
+      viewBox,
+      'stroke-linecap': 'round',
+      'stroke-linejoin': 'round',
+      'text-anchor': 'middle',
+    });
     Object.entries(layerTags).forEach(([layer, tag], at) => {
       const group = element.children[at] ?? element.appendChild(svg('g', { class: `ring-${layer}` }));
       const shapes = this.shapes.get(layer as Layer) ?? [];
@@ -200,7 +210,8 @@ function assign(element: Element, attributes: Attributes): void {
     const value = attributes[key] as string | number;
     if (value === before[key]) continue;
     if (key === 'content') element.textContent = String(value);
-    else element.setAttribute(key, typeof value === 'number' ? String(Math.round(value * 1000) / 1000) : value);
+    else
+      element.setAttribute(key, typeof value === 'number' ? String(Math.round(value * 1000) / 1000) : value);
   }
   assigned.set(element, attributes);
 }
@@ -209,7 +220,10 @@ function assign(element: Element, attributes: Attributes): void {
  * Orders text elements so that each shape gets the element that is already at its position, because laying out
  * text is expensive. The elements that are left over come last.
  */
-function matchByPosition(children: readonly Element[], shapes: readonly Attributes[]): (Element | undefined)[] {
+function matchByPosition(
+  children: readonly Element[],
+  shapes: readonly Attributes[],
+): (Element | undefined)[] {
   const keyOf = ({ x, y }: Attributes = {}): string => `${x} ${y}`;
   const byPosition = new Map(children.map((child) => [keyOf(assigned.get(child)), child]));
   const spare = new Set(children);

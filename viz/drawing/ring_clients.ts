@@ -55,7 +55,9 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
   if (!/^[[{]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));
   const { value = response['result'] } = fieldsOf(result);
   if (value === null) return t`not found`;
-  return typeof value === 'object' || value === undefined ? stringsIn(value).join(' ') || t`done` : formatValue(value);
+  return typeof value === 'object' || value === undefined
+    ? stringsIn(value).join(' ') || t`done`
+    : formatValue(value);
 }
 
 /** Returns the last operation that a client had begun by `atNs`. */
@@ -83,18 +85,28 @@ const [watchedRevision, watchedCount] = [argument('watched', 'revision'), argume
 const notesSearched = 12;
 
 /** Returns the last change that a client's watch received by `atNs`, or null. */
-export function watchProgress({ rare, notes, trace }: RunModel, lane: number, atNs: number): WatchProgress | null {
+export function watchProgress(
+  { rare, notes, trace }: RunModel,
+  lane: number,
+  atNs: number,
+): WatchProgress | null {
   const [watched, noted] = [rare.get(lane)?.watched, notes.get(lane)].map(
     (index) => index?.refs.subarray(0, lowerBound(index.timesNs, atNs + 1)) ?? new Int32Array(0),
   ) as [Int32Array, Int32Array];
   const last = watched.findLast((event) => trace.arg(event, watchedCount) > 0);
   if (last !== undefined)
-    return { revision: trace.arg(last, watchedRevision), atNs: trace.timesNs[last] as number, isV2: false, error: null };
+    return {
+      revision: trace.arg(last, watchedRevision),
+      atNs: trace.timesNs[last] as number,
+      isV2: false,
+      error: null,
+    };
   let request: { readonly waitIndex: number; readonly refused: number | null } | undefined;
   for (const event of [...noted.subarray(-notesSearched)].reverse()) {
     const { topic, data } = clientNote(trace.text(event, 0)) ?? {};
     if (topic === 'v2-watch-request') request ??= (data ?? undefined) as typeof request;
-    const index = topic === 'v2-watch-event' ? (data as { event?: { index?: number } } | null)?.event?.index : undefined;
+    const index =
+      topic === 'v2-watch-event' ? (data as { event?: { index?: number } } | null)?.event?.index : undefined;
     if (index === undefined) continue;
     const error = request?.refused ?? null;
     const revision = error === null ? Math.max(index, (request?.waitIndex ?? 0) - 1) : index;
@@ -111,8 +123,13 @@ export function drawClients(frame: RingFrame): void {
     const centre = frame.places.get(id) as Point;
     const { lines, isWaiting, isBad } = statusOf(frame, id);
     const hasText = plain !== 'glance' && frame.clientWidth >= 90;
-    const box = boxAround(centre, hasText ? frame.clientWidth : Math.min(frame.clientWidth, 46), clientHeight);
-    const isAway = model.lives.get(id)?.gaps.some(({ startNs, endNs }) => startNs <= atNs && atNs < endNs) === true;
+    const box = boxAround(
+      centre,
+      hasText ? frame.clientWidth : Math.min(frame.clientWidth, 46),
+      clientHeight,
+    );
+    const isAway =
+      model.lives.get(id)?.gaps.some(({ startNs, endNs }) => startNs <= atNs && atNs < endNs) === true;
     canvas.reserve(box);
     canvas.add('clients', {
       ...box,
@@ -128,23 +145,35 @@ export function drawClients(frame: RingFrame): void {
       canvas.write(name, centre, { size: font + 2, weight: 700 });
       continue;
     }
-    const nameWidth = canvas.write(name, { x: box.x + 7, y: centre.y }, { size: font + 2, weight: 700, anchor: 'start' });
+    const nameWidth = canvas.write(
+      name,
+      { x: box.x + 7, y: centre.y },
+      { size: font + 2, weight: 700, anchor: 'start' },
+    );
     const x = box.x + nameWidth + font + 2;
     lines.forEach((line, at) => {
       const y = centre.y + (at - (lines.length - 1) / 2) * (font + 3);
       const isLast = at === lines.length - 1;
       const fill = isLast && isBad ? palette.faultText : isLast && isWaiting ? palette.muted : palette.ink;
       const weight = isLast && !isWaiting ? 650 : 500;
-      canvas.write(line, { x, y }, { size: font, fill, weight, anchor: 'start', widthMax: box.x + box.width - x - 3 });
+      canvas.write(
+        line,
+        { x, y },
+        { size: font, fill, weight, anchor: 'start', widthMax: box.x + box.width - x - 3 },
+      );
     });
   }
 }
 
-function statusOf({ model, atNs, plain }: RingFrame, lane: number): { lines: string[]; isWaiting: boolean; isBad: boolean } {
+function statusOf(
+  { model, atNs, plain }: RingFrame,
+  lane: number,
+): { lines: string[]; isWaiting: boolean; isBad: boolean } {
   const [operation, watch] = [latestOperation(model, lane, atNs), watchProgress(model, lane, atNs)];
   if (watch !== null && (operation === undefined || operation.endNs < watch.atNs)) {
     const { revision, isV2, error } = watch;
-    const progress = error !== null ? t`error ${error}` : isV2 ? t`at change ${revision}` : t`at revision ${revision}`;
+    const progress =
+      error !== null ? t`error ${error}` : isV2 ? t`at change ${revision}` : t`at revision ${revision}`;
     return { lines: [t`watches`, progress], isWaiting: false, isBad: error !== null };
   }
   if (operation === undefined) return { lines: [], isWaiting: false, isBad: false };

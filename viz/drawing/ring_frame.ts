@@ -95,7 +95,12 @@ export function colorsOf(palette: Palette): Record<'data' | 'vote' | 'watch' | '
   };
 }
 
-export function machineState(model: RunModel, lane: Lane, atNs: number, plain: BeginnerLevel | null): MachineState {
+export function machineState(
+  model: RunModel,
+  lane: Lane,
+  atNs: number,
+  plain: BeginnerLevel | null,
+): MachineState {
   // A span that lasts to the end of the run includes its last instant.
   const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
     startNs <= atNs && (atNs < endNs || endNs >= model.durationNs);
@@ -105,9 +110,11 @@ export function machineState(model: RunModel, lane: Lane, atNs: number, plain: B
   const hasRoles =
     isEtcdMember(lane) ||
     model.machines.some(
-      ({ id, group }) => group === lane.group && model.lives.get(id)?.roles.some(({ role }) => role > Role.follower),
+      ({ id, group }) =>
+        group === lane.group && model.lives.get(id)?.roles.some(({ role }) => role > Role.follower),
     );
-  const role = span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+  const role =
+    span?.role === Role.none || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
   const away = (gap?.isClean === true ? 'stopped' : gap?.kind) ?? (span === undefined ? 'off' : undefined);
   return {
     lane,

@@ -44,14 +44,17 @@ const radiusMin = 7;
 
 export function layOut(area: Box, cast: Cast): RingLayout {
   const { sides, clients, clientHeight } = cast;
-  const clientsHeight = clients.length === 0 ? 0 : clientHeight + Math.min(44, Math.max(6, area.height * 0.2 - 44));
+  const clientsHeight =
+    clients.length === 0 ? 0 : clientHeight + Math.min(44, Math.max(6, area.height * 0.2 - 44));
   const isDivided = clients.every((client) => sides.some((side) => side.clients.includes(client)));
   const columns = columnsOf({ ...area, height: area.height - (isDivided ? 0 : clientHeight + 4) }, sides);
   const rings = columns.map((column) => ({ ...column, height: area.height - clientsHeight }));
   const chipsWidth = Math.min(
     210,
     ...sides.map(({ machines }, at) =>
-      machines.length === 0 ? Infinity : (rings[at] as Box).width / widthInCircles(machines.length, sides) - 10,
+      machines.length === 0
+        ? Infinity
+        : (rings[at] as Box).width / widthInCircles(machines.length, sides) - 10,
     ),
   );
   const count = sides.reduce((sum, { machines }) => sum + machines.length, 0);
@@ -61,7 +64,9 @@ export function layOut(area: Box, cast: Cast): RingLayout {
   while (radius > radiusMin && isCrowded(placesAt(radius), radius, chipsWidth, cast)) radius--;
 
   const places = new Map(placesAt(radius));
-  const rows = isDivided ? sides.map((side, at) => [side.clients, columns[at] as Box] as const) : [[clients, area] as const];
+  const rows = isDivided
+    ? sides.map((side, at) => [side.clients, columns[at] as Box] as const)
+    : [[clients, area] as const];
   let clientWidth = 220;
   for (const [row, { x, width }] of rows) {
     const pitch = Math.min(300, width / Math.max(1, row.length));
@@ -82,7 +87,8 @@ function columnsOf(area: Box, sides: readonly Side[]): Box[] {
   const weights = sides.map(({ machines, clients }) =>
     Math.max(widthInCircles(machines.length, sides), Math.min(2, clients.length), 1.15),
   );
-  const unit = (area.width - wallWidth * (sides.length - 1)) / weights.reduce((sum, weight) => sum + weight, 0);
+  const unit =
+    (area.width - wallWidth * (sides.length - 1)) / weights.reduce((sum, weight) => sum + weight, 0);
   let x = area.x;
   return weights.map((weight) => {
     const column = { ...area, x, width: unit * weight };
@@ -100,7 +106,8 @@ function placeRing(
   { chipHeight, sides }: Cast,
 ): [number, Point][] {
   const { length } = machines;
-  const firstAngle = length === 2 && sides.length === 1 ? -Math.PI / 2 : length === 2 || length === 4 ? -Math.PI / 4 : 0;
+  const firstAngle =
+    length === 2 && sides.length === 1 ? -Math.PI / 2 : length === 2 || length === 4 ? -Math.PI / 4 : 0;
   const angles = machines.map((_, at) => firstAngle + (2 * Math.PI * at) / length);
   const [xs, ys] = [stretched(angles.map(Math.sin)), stretched(angles.map((angle) => -Math.cos(angle)))];
   const top = box.y + radius + rim + headroom;
@@ -108,7 +115,10 @@ function placeRing(
   const roomX = Math.max(0, box.width - 8 - Math.max(2 * (radius + rim), chipHeight > 0 ? chipsWidth : 0));
   // Keep the ring roughly round in a very wide or very tall box. A side of two is a column, which slants if
   // it is low.
-  const wanted = length === 2 && sides.length > 1 ? Math.max(0, 260 - roomY) : Math.max(1.7 * roomY, length > 4 ? 420 : 300);
+  const wanted =
+    length === 2 && sides.length > 1
+      ? Math.max(0, 260 - roomY)
+      : Math.max(1.7 * roomY, length > 4 ? 420 : 300);
   const spanX = Math.min(roomX, wanted);
   const spanY = length === 2 ? Math.min(roomY, 300) : Math.min(roomY, Math.max(1.2 * spanX, 200));
   return machines.map((id, at) => [
@@ -170,7 +180,8 @@ export class Motion {
       }),
     );
     this.distance = distance < 0.5 ? 0 : distance;
-    this.shown = this.distance === 0 ? target : { ...target, places, radius: ease(from.radius, target.radius) };
+    this.shown =
+      this.distance === 0 ? target : { ...target, places, radius: ease(from.radius, target.radius) };
     this.lastMs = nowMs;
     return this.shown;
   }

@@ -39,7 +39,9 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
     stroke,
     'stroke-width': isAway || radius < 20 ? 2 : 2.5,
     ...(isAway && { 'stroke-dasharray': '5 6' }),
-    'aria-label': [`${lane.name}:`, role, termLabel, ...chips.map(({ text }) => text)].filter(Boolean).join(' '),
+    'aria-label': [`${lane.name}:`, role, termLabel, ...chips.map(({ text }) => text)]
+      .filter(Boolean)
+      .join(' '),
     ...(plain === null ? { 'data-lane': lane.id, role: 'button', tabindex: 0 } : { role: 'img' }),
   });
   if (frame.machines.length > detailedMax)
@@ -52,7 +54,11 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
   const large = Math.max(11, Math.round(Math.min(Math.max(13, radius * 0.42), fitting)));
   const pitch = small * 1.25;
   const top = centre.y - (lines.length * pitch) / 2 - (lines.length > 0 ? 1 : 0);
-  canvas.write(lane.name, { x: centre.x, y: top }, { size: large, fill: ink, weight: 700, widthMax: 2 * radius + 4 });
+  canvas.write(
+    lane.name,
+    { x: centre.x, y: top },
+    { size: large, fill: ink, weight: 700, widthMax: 2 * radius + 4 },
+  );
   lines.forEach((line, at) => {
     const y = top + (large - small) / 2 + pitch * (at + 1);
     canvas.write(line, { x: centre.x, y }, { size: small, fill: ink, widthMax: 2 * radius + 4 });
@@ -67,24 +73,34 @@ function looksOf(
   const { background, ink } = palette;
   if (state === 'down') return { fill: background, stroke: palette.faultText, ink: palette.faultText };
   if (isAway) return { fill: background, stroke: palette.faint, ink: palette.muted };
-  if (state === 'candidate' || state === 'preCandidate') return { fill: tint(palette, vote), stroke: vote, ink };
+  if (state === 'candidate' || state === 'preCandidate')
+    return { fill: tint(palette, vote), stroke: vote, ink };
   if (state !== 'leader') return { fill: palette.stripe, stroke: palette.faint, ink };
   const isSuperseded = machines.some(
     (other) => other.state === 'leader' && other.lane.group === lane.group && other.term > term,
   );
   // The dark theme's blue is too bright for white text and too dark for black text.
   const fill = palette.name === 'dark' ? tint(palette, data, 0.7) : data;
-  return isSuperseded ? { fill: tint(palette, data), stroke: data, ink } : { fill, stroke: data, ink: '#ffffff' };
+  return isSuperseded
+    ? { fill: tint(palette, data), stroke: data, ink }
+    : { fill, stroke: data, ink: '#ffffff' };
 }
 
 function roleLabel({ plain }: RingFrame, { state, isAway, view }: MachineState): string {
   if (plain === 'glance') return { leader: t`decides`, down: t`broken` }[state] ?? '';
   if (state === 'down' && plain !== null) return t`dead`;
   if (view.role !== undefined && !isAway) return translated(view.role);
-  return { preCandidate: t`pre-vote`, off: t`off`, stopped: t`stopped`, runs: t`running` }[state] ?? translated(state);
+  return (
+    { preCandidate: t`pre-vote`, off: t`off`, stopped: t`stopped`, runs: t`running` }[state] ??
+    translated(state)
+  );
 }
 
-function drawTimer({ canvas, model, atNs, plain, radius }: RingFrame, machine: MachineState, { x, y }: Point): void {
+function drawTimer(
+  { canvas, model, atNs, plain, radius }: RingFrame,
+  machine: MachineState,
+  { x, y }: Point,
+): void {
   const { timer } = machine.view;
   if (timer === undefined || machine.isAway || plain === 'copies') return;
   const { vote } = colorsOf(canvas.palette);
@@ -107,14 +123,22 @@ function drawTimer({ canvas, model, atNs, plain, radius }: RingFrame, machine: M
 }
 
 /** Draws one pip for each voter: filled if it voted for the machine, and red if it voted against. */
-function drawVotes({ canvas, machines, plain, radius }: RingFrame, machine: MachineState, centre: Point): void {
+function drawVotes(
+  { canvas, machines, plain, radius }: RingFrame,
+  machine: MachineState,
+  centre: Point,
+): void {
   const { votes, voters = machines.length } = machine.view;
   if (votes === undefined || machine.isAway || plain === 'copies') return;
   const { palette } = canvas;
   const { granted, rejected = 0, isPreVote = false } = votes;
   const { vote } = colorsOf(palette);
   const text = plain === 'glance' ? '' : isPreVote ? t`${granted} pre-votes` : t`${granted} votes`;
-  const [size, pitch, pips] = [canvas.isSmall ? 11 : 13, canvas.isSmall ? 9 : 12, Math.min(voters, detailedMax)];
+  const [size, pitch, pips] = [
+    canvas.isSmall ? 11 : 13,
+    canvas.isSmall ? 9 : 12,
+    Math.min(voters, detailedMax),
+  ];
   const width = pips * pitch + (text === '' ? 10 : 15 + textWidth(text, size, 600));
   const x = Math.max(width / 2 + 1, Math.min(canvas.width - width / 2 - 1, centre.x));
   const box = boxAround({ x, y: centre.y - radius - 4 }, width, size + 6);
@@ -131,7 +155,11 @@ function drawVotes({ canvas, machines, plain, radius }: RingFrame, machine: Mach
 
 // --- The chips below a machine
 
-function drawChips({ canvas, chipsWidth, chipHeight, radius }: RingFrame, all: readonly Chip[], centre: Point): void {
+function drawChips(
+  { canvas, chipsWidth, chipHeight, radius }: RingFrame,
+  all: readonly Chip[],
+  centre: Point,
+): void {
   const [size, gap] = [chipHeight - 9, 3];
   const widths = all.map(({ text }) => Math.min(chipsWidth, canvas.chipWidth(text, size)));
   const total = (): number => widths.reduce((sum, width) => sum + width + gap, -gap);
@@ -160,7 +188,12 @@ function suspicionChips({ canvas: { palette }, model, atNs }: RingFrame, machine
   return (machine.isAway ? [] : (machine.view.suspicions ?? [])).map(({ member, state, timer }) => {
     const name = model.info.lanes[member]?.name ?? '';
     if (state === 'dead')
-      return { text: t`${name} is dead`, fill: palette.faultText, stroke: palette.faultText, ink: inkOn(palette.faultText) };
+      return {
+        text: t`${name} is dead`,
+        fill: palette.faultText,
+        stroke: palette.faultText,
+        ink: inkOn(palette.faultText),
+      };
     const seconds = timer && Math.ceil(remainingMs(model, machine.lane.id, timer, atNs) / 1000);
     const text = seconds === undefined ? t`${name} suspect` : t`${name} suspect ${seconds} s`;
     return { text, fill: tint(palette, vote), stroke: vote };
@@ -168,23 +201,33 @@ function suspicionChips({ canvas: { palette }, model, atNs }: RingFrame, machine
 }
 
 /** The machine's values. In a beginners' lesson without the log, its last uncommitted entry follows them. */
-function valueChips({ canvas: { palette }, machines, focus, plain }: RingFrame, { lane, view }: MachineState): Chip[] {
+function valueChips(
+  { canvas: { palette }, machines, focus, plain }: RingFrame,
+  { lane, view }: MachineState,
+): Chip[] {
   const { data: own, log } = view;
   if (own === undefined) return [];
   const copies = machines.flatMap((each) => (each.lane.group === lane.group ? (each.view.data ?? []) : []));
   const newest = copies.reduce((best, copy) => (copy.version > best.version ? copy : best), own);
-  const keys = focus.keys ?? [...new Set([newest, own].flatMap(({ values }) => Object.keys(values)))].slice(0, 2);
+  const keys =
+    focus.keys ?? [...new Set([newest, own].flatMap(({ values }) => Object.keys(values)))].slice(0, 2);
   const { data, vote } = colorsOf(palette);
   const chips = keys.map((key): Chip => {
     const value = valueOf(own, key);
     const text = value === undefined ? t`no ${key}` : `${key} = ${value}`;
     if (value !== valueOf(newest, key) && own.version < newest.version)
-      return { text: plain === null ? t`${text} · stale` : t`${text} · old`, fill: tint(palette, vote, 0.4), stroke: vote };
+      return {
+        text: plain === null ? t`${text} · stale` : t`${text} · old`,
+        fill: tint(palette, vote, 0.4),
+        stroke: vote,
+      };
     return value === undefined
       ? { text, fill: palette.background, stroke: palette.faint, ink: palette.muted }
       : { text, fill: tint(palette, data), stroke: data };
   });
-  const pending = log?.entries.findLast(({ index, isInternal }) => index > log.commitIndex && isInternal !== true);
+  const pending = log?.entries.findLast(
+    ({ index, isInternal }) => index > log.commitIndex && isInternal !== true,
+  );
   if (pending === undefined || plain === null || focus.subjects.includes('log')) return chips;
   const waiting = { text: pending.command, fill: palette.background, stroke: palette.muted, isDashed: true };
   // Two chips only fit without the remark that one is old. Its colour still shows that.

@@ -7,7 +7,15 @@
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { LogEntryView } from '../../sim/trace/machine_view.ts';
-import { Group, isOwn, messageChip, messagesTouching, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
+import {
+  Group,
+  isOwn,
+  messageChip,
+  messagesTouching,
+  Outcome,
+  typeOf,
+  visibleEndNs,
+} from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { boxAround, type Point, tint } from './ring_canvas.ts';
@@ -39,7 +47,10 @@ class Route {
     this.ahead = ahead;
     this.aside = aside;
     this.length = Math.max(1, distance - skipped - extentOf(frame, to, { x: -ahead.x, y: -ahead.y }));
-    this.start = { x: a.x + ahead.x * skipped + aside.x * offset, y: a.y + ahead.y * skipped + aside.y * offset };
+    this.start = {
+      x: a.x + ahead.x * skipped + aside.x * offset,
+      y: a.y + ahead.y * skipped + aside.y * offset,
+    };
   }
 
   /** Returns the point at a share of the way, moved `forward` and `right` from there. */
@@ -70,7 +81,8 @@ const crossAt = ({ x, y }: Point, size: number): string =>
 /** Returns how far a machine or a client extends from its centre in a direction. */
 function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
   const { radius, chipHeight, clientWidth, clientHeight } = frame;
-  const toBox = (halfWidth: number, depth: number): number => Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
+  const toBox = (halfWidth: number, depth: number): number =>
+    Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
   if (frame.clients.some(({ id }) => id === lane)) return toBox(clientWidth / 2, clientHeight / 2) + 3;
   const belowChips = y > 0 && chipHeight > 0 ? toBox(radius, radius + chipHeight) : 0;
   return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
@@ -108,7 +120,8 @@ export function drawLinks(frame: RingFrame): void {
   const { machines } = frame;
   if (machines.length > detailedMax) return;
   machines.forEach(({ lane: { id: one } }, at) => {
-    for (const { lane } of machines.slice(at + 1)) if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id);
+    for (const { lane } of machines.slice(at + 1))
+      if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id);
   });
   if (frame.focus.subjects.includes('watches')) drawStreams(frame);
   if (frame.focus.subjects.includes('suspicions')) drawSuspicions(frame);
@@ -121,13 +134,26 @@ function drawLink(frame: RingFrame, one: number, two: number): void {
   const [a, b] = [places.get(one), places.get(two)] as [Point, Point];
   const ends = { 'data-link': `${one} ${two}`, x1: a.x, y1: a.y, x2: b.x, y2: b.y };
   const delayNs = delayOf(model, one, two, atNs);
-  canvas.add('links', { ...ends, stroke: tint(palette, palette.faint, 0.4), 'stroke-width': delayNs > 0 ? 7 : 1.5 });
+  canvas.add('links', {
+    ...ends,
+    stroke: tint(palette, palette.faint, 0.4),
+    'stroke-width': delayNs > 0 ? 7 : 1.5,
+  });
   // The visible line is too thin to click or tap.
-  if (plain === null) canvas.add('grips', { ...ends, stroke: alpha(palette.background, 0), 'stroke-width': 26 });
+  if (plain === null)
+    canvas.add('grips', { ...ends, stroke: alpha(palette.background, 0), 'stroke-width': 26 });
   const label = (text: string, route: Route, stroke: string, ink: string): void =>
-    canvas.float({ text, fill: palette.background, stroke, ink }, [route.at(0.5), route.at(0.35)], route.aside);
-  if (delayNs > 0) label(formatShortDuration(delayNs), new Route(frame, one, two), palette.faint, palette.muted);
-  for (const [from, to] of [[one, two], [two, one]] as const) {
+    canvas.float(
+      { text, fill: palette.background, stroke, ink },
+      [route.at(0.5), route.at(0.35)],
+      route.aside,
+    );
+  if (delayNs > 0)
+    label(formatShortDuration(delayNs), new Route(frame, one, two), palette.faint, palette.muted);
+  for (const [from, to] of [
+    [one, two],
+    [two, one],
+  ] as const) {
     const blockage = network.blockage(from, to);
     if (blockage === undefined) continue;
     // A bar across the half of the link that this direction uses.
@@ -165,7 +191,8 @@ function drawConnection(frame: RingFrame, client: number): void {
   const last = Math.min(trace.length - 1, operation.invokeEvent + requestsSearched);
   for (let event = operation.invokeEvent; event <= last; event++) {
     if ((trace.timesNs[event] as number) > Math.min(atNs, operation.endNs)) break;
-    if (trace.kinds[event] === Kind.requestSend && trace.lanes[event] === client) target = trace.arg(event, requestTo);
+    if (trace.kinds[event] === Kind.requestSend && trace.lanes[event] === client)
+      target = trace.arg(event, requestTo);
   }
   if (!frame.places.has(target)) return;
   const [route, wallX] = [new Route(frame, client, target), wallBetween(frame, client, target)];
@@ -196,7 +223,8 @@ function drawSuspicions(frame: RingFrame): void {
   const { canvas } = frame;
   for (const { lane, view, isAway } of frame.machines) {
     for (const { member, state } of isAway ? [] : (view.suspicions ?? [])) {
-      if (!frame.places.has(member) || member === lane.id || wallBetween(frame, lane.id, member) !== null) continue;
+      if (!frame.places.has(member) || member === lane.id || wallBetween(frame, lane.id, member) !== null)
+        continue;
       const route = new Route(frame, lane.id, member);
       const stroke = state === 'dead' ? canvas.palette.faultText : colorsOf(canvas.palette).vote;
       const d = pathOf([route.at(0), route.at(1)]);
@@ -226,7 +254,11 @@ export function drawMessages(frame: RingFrame): void {
   const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
   const labelled = new Set<string>();
   for (const row of rows) {
-    const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [number, number, number];
+    const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
+      number,
+      number,
+      number,
+    ];
     const route = new Route(frame, from, to, frame.radius > 16 ? 7 : 2);
     const isDropped = messages.outcomes[row] === Outcome.dropped;
     const [blockage, wallX] = [network.blockage(from, to), wallBetween(frame, from, to)];
@@ -237,7 +269,8 @@ export function drawMessages(frame: RingFrame): void {
     const progress = clamp((atNs - sentNs) / Math.max(1, flightNs));
     const { group: typeGroup, response } = typeOf(messages.types[row] as number, messages.ownTypes);
     const text = isCalm ? labelOf(frame, row) : '';
-    const isMinor = text === '' && (typeGroup === Group.heartbeat || (plain !== null && typeGroup === Group.append));
+    const isMinor =
+      text === '' && (typeGroup === Group.heartbeat || (plain !== null && typeGroup === Group.append));
     const color = groupColor(palette, isMinor ? Group.heartbeat : (messages.groups[row] as number));
     const size = Math.min(frame.radius * 0.7, isMinor ? 7 : canvas.isSmall ? 11 : 14);
     // The whole head is visible from the start, because playback can stop at a send.
@@ -251,18 +284,30 @@ export function drawMessages(frame: RingFrame): void {
       'messages',
       isDropped && progress > 0.75
         ? { d: crossAt(route.at(share, -size / 2), size / 2), stroke: palette.faultText, 'stroke-width': 2.5 }
-        : { d: route.head(share, size), fill: response ? palette.background : color, stroke: color, 'stroke-width': 1.8 },
+        : {
+            d: route.head(share, size),
+            fill: response ? palette.background : color,
+            stroke: color,
+            'stroke-width': 1.8,
+          },
     );
     if (text === '' || labelled.has(`${from} ${to}`)) continue;
     labelled.add(`${from} ${to}`);
-    const points = [route.at(share, -size / 2), ...[0.25, 0.5].map((pull) => route.at(share + (0.5 - share) * 2 * pull))];
+    const points = [
+      route.at(share, -size / 2),
+      ...[0.25, 0.5].map((pull) => route.at(share + (0.5 - share) * 2 * pull)),
+    ];
     canvas.float({ text, fill: palette.background, stroke: tint(palette, color, 0.7) }, points, route.aside);
   }
 }
 
-const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = ['term', 'index', 'entries', 'commit', 'reject'].map(
-  (name) => argument('send', name),
-) as [number, number, number, number, number];
+const [sendTerm, sendIndex, sendEntries, sendCommit, sendReject] = [
+  'term',
+  'index',
+  'entries',
+  'commit',
+  'reject',
+].map((name) => argument('send', name)) as [number, number, number, number, number];
 const requestOperation = argument('requestSend', 'operation');
 
 /** Returns what a message carries, or '' if that is of no interest. */
@@ -281,10 +326,15 @@ function labelOf({ model, plain, machines, focus }: RingFrame, row: number): str
   const entries = name === 'MsgApp' ? entriesOf(model, row, plain !== null) : '';
   if (entries !== '' || plain === 'glance') return entries;
   if (group === Group.vote) return messageChip(trace, messages, row, { hasTerm: false });
-  const [term, receiver] = [trace.arg(send, sendTerm), machines.find(({ lane }) => lane.id === messages.to[row])];
-  if (receiver !== undefined && receiver.term > 0 && term > 0 && term !== receiver.term) return t`term ${term}`;
+  const [term, receiver] = [
+    trace.arg(send, sendTerm),
+    machines.find(({ lane }) => lane.id === messages.to[row]),
+  ];
+  if (receiver !== undefined && receiver.term > 0 && term > 0 && term !== receiver.term)
+    return t`term ${term}`;
   if (plain !== null) return '';
-  if (group === Group.heartbeat) return focus.subjects.includes('reads') && name === 'MsgHeartbeat' ? t`heartbeat` : '';
+  if (group === Group.heartbeat)
+    return focus.subjects.includes('reads') && name === 'MsgHeartbeat' ? t`heartbeat` : '';
   switch (name) {
     case 'MsgApp':
       return trace.arg(send, sendEntries) > 0 ? t`append` : t`commit ${trace.arg(send, sendCommit)}`;

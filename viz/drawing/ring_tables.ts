@@ -43,7 +43,10 @@ const tables: Partial<Record<Subject, (instant: Instant) => Table>> = {
   ranges: rangeTable,
 };
 
-function metricsOf({ isSmall, font }: RingCanvas, { rows, drawColumns }: Table): Record<'head' | 'columns' | 'pitch', number> {
+function metricsOf(
+  { isSmall, font }: RingCanvas,
+  { rows, drawColumns }: Table,
+): Record<'head' | 'columns' | 'pitch', number> {
   const pitch = isSmall ? (rows.length > 3 ? 18 : 22) : rows.length > 4 ? 27 : 32;
   return { head: font + (isSmall ? 6 : 10), columns: drawColumns === undefined ? 0 : font + 2, pitch };
 }
@@ -58,21 +61,37 @@ export function drawTable(canvas: RingCanvas, table: Table, { x, y, width }: Box
   const { head, columns, pitch } = metricsOf(canvas, table);
   const [size, middle] = [Math.max(11, font - 1), y + head / 2 - 1];
   canvas.reserve({ x, y, width, height: heightOf(canvas, table) });
-  const left = x + canvas.write(table.title, { x, y: middle }, { size, weight: 700, anchor: 'start', widthMax: width });
+  const left =
+    x + canvas.write(table.title, { x, y: middle }, { size, weight: 700, anchor: 'start', widthMax: width });
   let right = x + width;
   for (const { text, looks } of (table.key ?? []).toReversed()) {
     if (right - textWidth(text, size) - 24 < left) break;
     right -= canvas.write(text, { x: right, y: middle }, { size, fill: palette.muted, anchor: 'end' }) + 17;
-    canvas.add('bars', { x: right, y: middle - 5, width: 13, height: 10, rx: 3, 'stroke-width': 1.5, ...looks });
+    canvas.add('bars', {
+      x: right,
+      y: middle - 5,
+      width: 13,
+      height: 10,
+      rx: 3,
+      'stroke-width': 1.5,
+      ...looks,
+    });
     right -= font - 2;
   }
-  const nameWidth = Math.min(width / 3, Math.max(...table.rows.map(({ name }) => textWidth(name, font, 700))));
+  const nameWidth = Math.min(
+    width / 3,
+    Math.max(...table.rows.map(({ name }) => textWidth(name, font, 700))),
+  );
   const body = { x: x + nameWidth + 8, width: width - nameWidth - 9 };
   table.drawColumns?.({ ...body, y: y + head - 1, height: columns });
   table.rows.forEach(({ name, isFaded, draw }, at) => {
     const box = { ...body, y: y + head + columns + pitch * at + 1, height: pitch - (canvas.isSmall ? 3 : 5) };
     const fill = isFaded === true ? palette.faultText : palette.ink;
-    canvas.write(name, { x, y: middleOf(box) }, { size: font, weight: 700, fill, anchor: 'start', widthMax: nameWidth + 1 });
+    canvas.write(
+      name,
+      { x, y: middleOf(box) },
+      { size: font, weight: 700, fill, anchor: 'start', widthMax: nameWidth + 1 },
+    );
     draw(box);
   });
 }
@@ -104,7 +123,8 @@ function machineRows<Part>(
 /** The logs scroll back to the commit index only if at most this many entries are uncommitted. */
 const waitingMax = 32;
 
-const lastIndexOf = ({ entries, compactedIndex = 0 }: LogView): number => entries.at(-1)?.index ?? compactedIndex;
+const lastIndexOf = ({ entries, compactedIndex = 0 }: LogView): number =>
+  entries.at(-1)?.index ?? compactedIndex;
 
 /** Returns the indexes to draw: the newest, unless that would hide the last committed entry. */
 function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: boolean): number[] {
@@ -112,7 +132,10 @@ function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: 
     const written = logs.flatMap(({ entries }) => entries.filter(({ isInternal }) => isInternal !== true));
     return [...new Set(written.map(({ index }) => index))].toSorted((a, b) => a - b).slice(-slots);
   }
-  const [last, commit] = [Math.max(...logs.map(lastIndexOf)), Math.max(...logs.map((log) => log.commitIndex))];
+  const [last, commit] = [
+    Math.max(...logs.map(lastIndexOf)),
+    Math.max(...logs.map((log) => log.commitIndex)),
+  ];
   const newest = last - slots + 1;
   const first = commit < newest && last - commit <= waitingMax ? commit - (slots > 5 ? 1 : 0) : newest;
   return Array.from({ length: slots }, (_, at) => Math.max(1, first) + at);
@@ -148,11 +171,19 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const isDurable = plain === null ? index <= (log.durableIndex ?? Infinity) : isCommitted;
     canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(color, isCommitted, isDurable) });
     const [fill, y] = [palette.ink, middleOf(cell)];
-    if (!hasCommands) return void canvas.write(String(term), { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
-    const termWidth = plain === null ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' }) : 0;
+    if (!hasCommands)
+      return void canvas.write(String(term), { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
+    const termWidth =
+      plain === null
+        ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
+        : 0;
     const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
     const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(' = ', '=') : text;
-    canvas.write(tight, { x: cell.x + (cell.width + termWidth) / 2, y }, { size, fill, weight: isInternal === true ? 400 : 600, widthMax });
+    canvas.write(
+      tight,
+      { x: cell.x + (cell.width + termWidth) / 2, y },
+      { size, fill, weight: isInternal === true ? 400 : 600, widthMax },
+    );
   };
   const drawLog = (log: LogView, box: Box): void => {
     const { indexes, slots, pitch } = gridOf(box);
@@ -167,7 +198,8 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
       else canvas.add('logs', { ...cell, rx: 5, fill: tint(palette, palette.faint) });
     }
     const more = plain === null ? last - (indexes.at(-1) ?? last) : 0;
-    if (more > 0) canvas.write(`+${more}`, { x: box.x + pitch * slots - 1, y }, { ...quiet, widthMax: overflow + 2 });
+    if (more > 0)
+      canvas.write(`+${more}`, { x: box.x + pitch * slots - 1, y }, { ...quiet, widthMax: overflow + 2 });
   };
   const sample = palette.muted;
   const rows = machineRows(instant, ({ view }) => view.log, drawLog);
@@ -196,17 +228,33 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
 type Stretch = readonly [from: number, to: number, fill: string];
 
 /** Draws a bar on a track, with a caption to its right. The captions of a table are `letters` wide. */
-function drawBar(canvas: RingCanvas, box: Box, stretches: readonly Stretch[], caption: string, letters: number, ink?: string): void {
+function drawBar(
+  canvas: RingCanvas,
+  box: Box,
+  stretches: readonly Stretch[],
+  caption: string,
+  letters: number,
+  ink?: string,
+): void {
   const { palette, font } = canvas;
   const captionWidth = Math.min(box.width / 2, letters * font * 0.62);
   const track = { ...box, y: box.y + 2, height: box.height - 4, width: box.width - captionWidth - 8, rx: 4 };
   canvas.add('bars', { ...track, fill: tint(palette, palette.faint) });
   for (const [from, to, fill] of stretches) {
-    const [start, end] = [from, to].map((share) => track.width * Math.max(0, Math.min(1, share))) as [number, number];
-    if (end > start) canvas.add('bars', { ...track, x: track.x + start, width: Math.max(2, end - start), fill });
+    const [start, end] = [from, to].map((share) => track.width * Math.max(0, Math.min(1, share))) as [
+      number,
+      number,
+    ];
+    if (end > start)
+      canvas.add('bars', { ...track, x: track.x + start, width: Math.max(2, end - start), fill });
   }
   const point = { x: box.x + box.width - captionWidth, y: middleOf(box) };
-  canvas.write(caption, point, { size: font, fill: ink ?? palette.ink, anchor: 'start', widthMax: captionWidth });
+  canvas.write(caption, point, {
+    size: font,
+    fill: ink ?? palette.ink,
+    anchor: 'start',
+    widthMax: captionWidth,
+  });
 }
 
 const spanText = (first: number, last: number): string => `${formatCount(first)} \u2013 ${formatCount(last)}`;
@@ -215,10 +263,16 @@ function snapshotTable(instant: Instant): Table {
   const { canvas, machines } = instant;
   const { palette } = canvas;
   const [kept, replaced] = [colorsOf(palette).data, tint(palette, palette.groups[2] as string, 0.4)];
-  const end = Math.max(1, ...machines.map(({ view }) => (view.log === undefined ? 0 : lastIndexOf(view.log))));
+  const end = Math.max(
+    1,
+    ...machines.map(({ view }) => (view.log === undefined ? 0 : lastIndexOf(view.log))),
+  );
   const drawLog = (log: LogView, box: Box): void => {
     const [first, last] = [log.compactedIndex ?? 0, lastIndexOf(log)];
-    const stretches: Stretch[] = [[0, first / end, replaced], [first / end, last / end, kept]];
+    const stretches: Stretch[] = [
+      [0, first / end, replaced],
+      [first / end, last / end, kept],
+    ];
     drawBar(canvas, box, stretches, last > first ? spanText(first + 1, last) : t`up to ${last}`, 10);
   };
   return {
@@ -239,9 +293,12 @@ function historyTable(instant: Instant): Table {
   const rows = machineRows(
     instant,
     ({ view }) => view.history,
-    ({ first, last }, box) => drawBar(canvas, box, [[(first - 1) / end, last / end, data]], spanText(first, last), 12),
+    ({ first, last }, box) =>
+      drawBar(canvas, box, [[(first - 1) / end, last / end, data]], spanText(first, last), 12),
   );
-  const watchers = clients.filter(({ id }) => watchProgress(model, id, atNs) !== null || model.rare.get(id)?.watched.refs[0] !== undefined);
+  const watchers = clients.filter(
+    ({ id }) => watchProgress(model, id, atNs) !== null || model.rare.get(id)?.watched.refs[0] !== undefined,
+  );
   for (const { id, name } of rows.length === 0 ? [] : watchers.slice(0, 3)) {
     const { revision = 0 } = watchProgress(model, id, atNs) ?? {};
     const caption = revision === 0 ? '' : t`up to ${formatCount(revision)}`;
@@ -263,18 +320,27 @@ const leasesShown = 3;
 function leaseTable({ canvas, machines, model, atNs }: Instant): Table {
   const { palette, font } = canvas;
   const holders = machines.filter(({ view, state }) => view.leases !== undefined && state !== 'down');
-  const owner = holders.find(({ view }) => view.leases?.some(({ timer }) => timer !== undefined)) ?? holders[0];
+  const owner =
+    holders.find(({ view }) => view.leases?.some(({ timer }) => timer !== undefined)) ?? holders[0];
   if (owner === undefined) return { title: '', rows: [] };
   const leases = owner.view.leases?.slice(0, leasesShown) ?? [];
   const rows = leases.map(({ keys, timer }): TableRow => {
     const leftMs = timer === undefined ? 0 : remainingMs(model, owner.lane.id, timer, atNs);
     const share = timer === undefined ? 0 : leftMs / (timer.endMs - timer.startMs);
     const color = share < 1 / 3 ? colorsOf(palette).vote : colorsOf(palette).watch;
-    const caption = timer === undefined ? '' : leftMs === 0 ? t`expired` : t`${(leftMs / 1000).toFixed(1)} s left`;
-    return { name: keys.join(', ') || t`no key`, draw: (box) => drawBar(canvas, box, [[0, share, color]], caption, 10) };
+    const caption =
+      timer === undefined ? '' : leftMs === 0 ? t`expired` : t`${(leftMs / 1000).toFixed(1)} s left`;
+    return {
+      name: keys.join(', ') || t`no key`,
+      draw: (box) => drawBar(canvas, box, [[0, share, color]], caption, 10),
+    };
   });
   const drawNone = (box: Box): void =>
-    void canvas.write(t`no lease`, { x: box.x - 8, y: middleOf(box) }, { size: font, fill: palette.muted, anchor: 'start' });
+    void canvas.write(
+      t`no lease`,
+      { x: box.x - 8, y: middleOf(box) },
+      { size: font, fill: palette.muted, anchor: 'start' },
+    );
   return {
     title: leases[0]?.timer === undefined ? t`leases` : t`leases and their keys`,
     rows: rows.length > 0 ? rows : [{ name: '', draw: drawNone }],
@@ -293,7 +359,10 @@ function quotaTable(instant: Instant): Table {
     ({ sizeBytes, inUseBytes = sizeBytes, limitBytes, alarm: own }, box) => {
       const [unit, name] = limitBytes < 2 ** 21 ? [2 ** 10, 'KB'] : [2 ** 20, 'MB'];
       const caption = t`${Math.round(sizeBytes / unit)} of ${Math.round(limitBytes / unit)} ${name}`;
-      const stretches: Stretch[] = [[0, sizeBytes / limitBytes, free], [0, inUseBytes / limitBytes, data]];
+      const stretches: Stretch[] = [
+        [0, sizeBytes / limitBytes, free],
+        [0, inUseBytes / limitBytes, data],
+      ];
       drawBar(canvas, box, stretches, caption, 13, own === undefined ? palette.ink : palette.faultText);
     },
   );
@@ -313,10 +382,13 @@ function rangeTable(instant: Instant): Table {
   const { data, vote } = colorsOf(palette);
   const size = Math.max(11, canvas.font - 1);
   const all = machines.flatMap(({ view }) => view.ranges ?? []);
-  const starts = [...new Set(all.flatMap(({ start, end }) => (end === null ? [start] : [start, end])))].toSorted(
-    (a, b) => (a < b ? -1 : 1),
-  );
-  const looksOf = (isLeader: boolean): Attributes => ({ fill: isLeader ? data : tint(palette, data), stroke: data });
+  const starts = [
+    ...new Set(all.flatMap(({ start, end }) => (end === null ? [start] : [start, end]))),
+  ].toSorted((a, b) => (a < b ? -1 : 1));
+  const looksOf = (isLeader: boolean): Attributes => ({
+    fill: isLeader ? data : tint(palette, data),
+    stroke: data,
+  });
   const rows = machineRows(
     instant,
     ({ view }) => view.ranges,
@@ -326,11 +398,21 @@ function rangeTable(instant: Instant): Table {
       const taken = ranges.map(({ start }) => starts.indexOf(start));
       for (const { start, end, isLeader, locks = [] } of ranges) {
         const first = starts.indexOf(start);
-        const last = Math.min(end === null ? starts.length : starts.indexOf(end), ...taken.filter((at) => at > first));
+        const last = Math.min(
+          end === null ? starts.length : starts.indexOf(end),
+          ...taken.filter((at) => at > first),
+        );
         const cell = { ...box, x: box.x + pitch * first, width: Math.max(1, pitch * (last - first) - 4) };
         const isLocked = locks.length > 0;
         canvas.add('bars', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(isLeader) });
-        if (isLocked) canvas.add('bars', { ...cell, x: cell.x + 6, width: Math.max(1, cell.width - 6), rx: 5, fill: vote });
+        if (isLocked)
+          canvas.add('bars', {
+            ...cell,
+            x: cell.x + 6,
+            width: Math.max(1, cell.width - 6),
+            rx: 5,
+            fill: vote,
+          });
         const text = isLocked ? locks.join(' ') : `${start || '\u2026'}\u2013${end ?? '\u2026'}`;
         const fill = isLocked ? inkOn(vote) : isLeader ? inkOn(data) : palette.ink;
         const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };

@@ -63,7 +63,11 @@ export const readIndex: Lesson = {
       text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
       question: {
         prompt: 'A client reads x from that follower. What does the read return?',
-        choices: ['An error, because it has lost its leader', 'The value from before the partition', 'The newest value, after the partition heals'],
+        choices: [
+          'An error, because it has lost its leader',
+          'The value from before the partition',
+          'The newest value, after the partition heals',
+        ],
         right: 1,
       },
       reveal: stale,
@@ -86,7 +90,11 @@ export const readIndex: Lesson = {
       text: ({ run }) => t`The checker reports: ${translatedMessage(violationOf(run))}.`,
       question: {
         prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',
-        choices: ['Yes: the read could then come before the write', 'No: a read must see every write that has begun', 'Only if the leader had served the read itself'],
+        choices: [
+          'Yes: the read could then come before the write',
+          'No: a read must see every write that has begun',
+          'Only if the leader had served the read itself',
+        ],
         right: 0,
       },
       reveal: (run, after) =>
@@ -113,7 +121,11 @@ export const readIndex: Lesson = {
         t`This is the same scenario without the bug. ${laneNameAt(run, at)} has received a read of x, and asks the leader which index it must apply before it responds.`,
       question: {
         prompt: 'Can the leader respond immediately?',
-        choices: ['Yes: a leader always knows the newest commit index', 'No: it first confirms that it is still the leader', 'No: it first commits an entry for the read in its log'],
+        choices: [
+          'Yes: a leader always knows the newest commit index',
+          'No: it first confirms that it is still the leader',
+          'No: it first commits an entry for the read in its log',
+        ],
         right: 1,
       },
       reveal: delivered('MsgReadIndexResp'),
@@ -179,11 +191,17 @@ export const leaseExpiry: Lesson = {
       waits: 'c1 to get its lease',
       when: returns(succeeded('leaseGrant')),
       camera: { beforeMs: 80, afterMs: 60 },
-      terms: ['A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.'],
+      terms: [
+        'A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.',
+      ],
       text: 'c1 is granted a lease of 2 s, and attaches the key “lock” to it. The key exists as long as the lease does.',
       question: {
         prompt: 'How often does its client library renew a lease of 2 s?',
-        choices: ['Once, just before the 2 s are over', 'Three times in those 2 s', 'Never, while it stays connected'],
+        choices: [
+          'Once, just before the 2 s are over',
+          'Three times in those 2 s',
+          'Never, while it stays connected',
+        ],
         right: 1,
       },
       reveal: thereafter(renewed, renewed),
@@ -207,7 +225,11 @@ export const leaseExpiry: Lesson = {
       text: 'c1 is partitioned from every member. c2 watches the key and waits to acquire the lock.',
       question: {
         prompt: 'Which machine decides to delete the key?',
-        choices: ['Every member, each by its own clock', 'The leader, through an entry in the log', 'The member that c1 was last connected to'],
+        choices: [
+          'Every member, each by its own clock',
+          'The leader, through an entry in the log',
+          'The member that c1 was last connected to',
+        ],
         right: 1,
       },
       reveal: watchNotified,
@@ -230,7 +252,11 @@ export const leaseExpiry: Lesson = {
       text: 'c2 puts the key. c1 is still running, but receives no responses.',
       question: {
         prompt: 'What must c1 assume about its lock?',
-        choices: ['It holds the lock until a member tells it otherwise', 'It lost the lock 2 s after its last renewal', 'It holds the lock, because it never released it'],
+        choices: [
+          'It holds the lock until a member tells it otherwise',
+          'It lost the lock 2 s after its last renewal',
+          'It holds the lock, because it never released it',
+        ],
         right: 1,
       },
       reveal: returns(isTakeover),
@@ -276,7 +302,11 @@ export const quotaAlarm: Lesson = {
       text: 'A client writes 1,000 bytes at a time, to forty keys in turn. The current values total 40 KB. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
       question: {
         prompt: 'Will the database ever be full?',
-        choices: ['No: a new value replaces the old one', 'Yes: the old values are kept too', 'No: old values go when space is short'],
+        choices: [
+          'No: a new value replaces the old one',
+          'Yes: the old values are kept too',
+          'No: old values go when space is short',
+        ],
         right: 1,
       },
       reveal: refused,
@@ -315,7 +345,11 @@ export const quotaAlarm: Lesson = {
       text: 'An operator deletes the keys.',
       question: {
         prompt: 'Is that enough to make the file smaller?',
-        choices: ['Yes: a delete frees the key’s pages', 'No: compact, then defragment', 'No: it takes a compaction, and no more'],
+        choices: [
+          'Yes: a delete frees the key’s pages',
+          'No: compact, then defragment',
+          'No: it takes a compaction, and no more',
+        ],
         right: 1,
       },
       reveal: thereafter(defragmented, thereafter(defragmented, defragmented)),
@@ -334,7 +368,11 @@ export const quotaAlarm: Lesson = {
       text: 'The databases are small now.',
       question: {
         prompt: 'Are writes accepted?',
-        choices: ['Yes: the alarm ends when there is space', 'Not until an operator disarms the alarm', 'Not until every member has been restarted'],
+        choices: [
+          'Yes: the alarm ends when there is space',
+          'Not until an operator disarms the alarm',
+          'Not until every member has been restarted',
+        ],
         right: 1,
       },
       reveal: stored,

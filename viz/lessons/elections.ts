@@ -44,12 +44,19 @@ export const election: Lesson = {
       stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
       shows: { subjects: [] },
-      terms: ['A *member* is a machine that follows Raft’s rules. The members form a *cluster*.', 'A member’s *timeout* is the length of its timer. It *times out* when the timer ends.'],
+      terms: [
+        'A *member* is a machine that follows Raft’s rules. The members form a *cluster*.',
+        'A member’s *timeout* is the length of its timer. It *times out* when the timer ends.',
+      ],
       text: ({ run, at }) =>
         t`Three members have started. Each waits for a message from a leader, with a random timeout of 1 to 2 seconds. No message arrives. The first member to time out is ${laneNameAt(run, at)}.`,
       question: {
         prompt: ({ run, at }) => t`What does ${laneNameAt(run, at)} do first?`,
-        choices: ['It increments its term and votes for itself', 'It declares itself leader of the current term', 'It waits until a second member times out'],
+        choices: [
+          'It increments its term and votes for itself',
+          'It declares itself leader of the current term',
+          'It waits until a second member times out',
+        ],
         right: 0,
       },
       reveal: sent('MsgVote'),
@@ -88,11 +95,18 @@ export const election: Lesson = {
       waits: 'the leader to crash',
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 150 },
-      terms: ['A member that *crashes* dies: it loses its memory, but keeps its disk.', 'These members run *etcd*, a program that stores values under names, or *keys*.'],
+      terms: [
+        'A member that *crashes* dies: it loses its memory, but keeps its disk.',
+        'These members run *etcd*, a program that stores values under names, or *keys*.',
+      ],
       text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop.`,
       question: {
         prompt: 'When do the others act?',
-        choices: ['Immediately: they see that the connection broke', 'After a timeout without any heartbeat', 'When a client reports that its write failed'],
+        choices: [
+          'Immediately: they see that the connection broke',
+          'After a timeout without any heartbeat',
+          'When a client reports that its write failed',
+        ],
         right: 1,
       },
       reveal: becomes('candidate'),
@@ -116,7 +130,11 @@ export const election: Lesson = {
         t`There is a new leader in a higher term. ${laneNameAt(run, at)} restarts from the state on its disk: its log, and term 2.`,
       question: {
         prompt: 'What is its role now?',
-        choices: ['Leader, because its disk says that it was elected', 'Follower, until it times out or hears a leader', 'Candidate, so that it can regain its leadership'],
+        choices: [
+          'Leader, because its disk says that it was elected',
+          'Follower, until it times out or hears a leader',
+          'Candidate, so that it can regain its leadership',
+        ],
         right: 1,
       },
       reveal: onItsLane(becomes('follower', (run, at) => arg(run, at, 'role', 'leader') > 0)),
@@ -162,7 +180,11 @@ export const splitVote: Lesson = {
       text: 'Four members run on a slow network: every message takes 0.1 s, which is the interval between two heartbeats. The leader crashes. A second member’s timer may expire before the first candidate’s vote requests arrive.',
       question: {
         prompt: 'How many votes does a candidate need now?',
-        choices: ['Two: a majority of those left', 'Three: a majority of all four', 'One more than any other candidate'],
+        choices: [
+          'Two: a majority of those left',
+          'Three: a majority of all four',
+          'One more than any other candidate',
+        ],
         right: 1,
       },
       reveal: thereafter(campaigns, thereafter(campaigns, campaigns)),
@@ -186,7 +208,11 @@ export const splitVote: Lesson = {
       text: 'Each candidate has voted for itself, and has persisted that vote so that it votes only once in this term.',
       question: {
         prompt: 'How does this term end?',
-        choices: ['The candidate with the longest log wins it', 'No candidate wins, and it has no leader', 'The candidate that asked first wins it'],
+        choices: [
+          'The candidate with the longest log wins it',
+          'No candidate wins, and it has no leader',
+          'The candidate that asked first wins it',
+        ],
         right: 1,
       },
       reveal: becomes('follower'),
@@ -205,12 +231,18 @@ export const splitVote: Lesson = {
       waits: 'the next candidate',
       when: campaigns,
       camera: { beforeMs: 300, afterMs: 30 },
-      terms: ['A *split vote* is an election that no candidate wins. *Latency* is the time that a message takes.'],
+      terms: [
+        'A *split vote* is an election that no candidate wins. *Latency* is the time that a message takes.',
+      ],
       text: ({ run, at }) =>
         t`Some time later ${laneNameAt(run, at)} tries again. Nothing about the network has changed.`,
       question: {
         prompt: 'Why should it go better this time?',
-        choices: ['Members that lost once no longer stand', 'Each member drew a new random timeout', 'A tie goes to the member with the highest id'],
+        choices: [
+          'Members that lost once no longer stand',
+          'Each member drew a new random timeout',
+          'A tie goes to the member with the highest id',
+        ],
         right: 1,
       },
       reveal: becomes('leader'),
@@ -261,12 +293,19 @@ export const preVote: Lesson = {
       waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 400, afterMs: 400 },
-      terms: ['A *partition* is a break in the network. It *heals* when the network is repaired.', '*PreVote* refines the election that you know. Before a member becomes a candidate, it asks for *pre-votes*.'],
+      terms: [
+        'A *partition* is a break in the network. It *heals* when the network is repaired.',
+        '*PreVote* refines the election that you know. Before a member becomes a candidate, it asks for *pre-votes*.',
+      ],
       text: ({ run }) =>
         t`Two clusters run the same scenario: the first without PreVote, the second with it. In both, ${nameOf(run, isolated(run))} is partitioned from the other two for 5 s. The leader is on the other side, and still has a majority.`,
       question: {
         prompt: ({ run }) => t`Without PreVote: what does ${nameOf(run, isolated(run))} do?`,
-        choices: ['It remains a follower until a leader reaches it', 'It starts a new election at every timeout', 'It elects itself, as the only member it can see'],
+        choices: [
+          'It remains a follower until a leader reaches it',
+          'It starts a new election at every timeout',
+          'It elects itself, as the only member it can see',
+        ],
         right: 1,
       },
       reveal: thereafter(isolatedCampaigns, thereafter(isolatedCampaigns, isolatedCampaigns)),
@@ -293,7 +332,11 @@ export const preVote: Lesson = {
         t`With PreVote, ${laneNameAt(run, at)} first asks whether the others would vote for it. It gets no response, because its requests are dropped.`,
       question: {
         prompt: 'What is its term when the partition heals?',
-        choices: ['As high as without PreVote', 'The same as before the partition', 'One higher than before the partition'],
+        choices: [
+          'As high as without PreVote',
+          'The same as before the partition',
+          'One higher than before the partition',
+        ],
         right: 1,
       },
       reveal: injected('heal'),
@@ -319,7 +362,11 @@ export const preVote: Lesson = {
         t`The partition heals. Without PreVote, ${nameOf(run, isolated(run))} receives a heartbeat with term ${termOf(run, reachableLeader(run, at), at)}, which is lower than its own.`,
       question: {
         prompt: 'What happens then?',
-        choices: ['It goes back to the lower term, and follows the leader', 'It responds with its term, and the leader steps down', 'It becomes leader at once, as its term is the highest'],
+        choices: [
+          'It goes back to the lower term, and follows the leader',
+          'It responds with its term, and the leader steps down',
+          'It becomes leader at once, as its term is the highest',
+        ],
         right: 1,
       },
       reveal: becomes('follower', (run, at) => laneOf(run, at) !== isolated(run)),
@@ -339,7 +386,11 @@ export const preVote: Lesson = {
       text: ({ run }) => t`With PreVote, ${nameOf(run, isolated(run))} is in the same term as its leader.`,
       question: {
         prompt: 'What happens this time?',
-        choices: ['It wins the election that it was asking for', 'It follows, and nothing else changes', 'The leader is confirmed in a new election'],
+        choices: [
+          'It wins the election that it was asking for',
+          'It follows, and nothing else changes',
+          'The leader is confirmed in a new election',
+        ],
         right: 1,
       },
       reveal: thereafter(onItsLane(becomes('follower')), returnsLater(2500)),

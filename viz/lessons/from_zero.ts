@@ -489,7 +489,8 @@ const log: Lesson = {
       answer: 'Every change goes to the leader, which adds it to its log. The followers copy that log.',
       assert: {
         claim: 'All three logs have x = 1 and then x = 2.',
-        holds: ({ run, shown }) => run.members.every(({ id }) => logOf(run, id, shown).commands === 'x = 1,x = 2'),
+        holds: ({ run, shown }) =>
+          run.members.every(({ id }) => logOf(run, id, shown).commands === 'x = 1,x = 2'),
       },
     },
     {

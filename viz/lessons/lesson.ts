@@ -176,7 +176,9 @@ export function renderText(text: LessonText, scene: Scene): string {
 /** Describes a step for the stage. `isOpen` tells whether its question is still to be answered. */
 export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOpen: boolean): StageStep {
   const { run, at, shown } = scene;
-  const lanes = [at, shown].map((each) => Math.max(laneOf(run, each), noteLane(run.trace, run.info.lanes, each)));
+  const lanes = [at, shown].map((each) =>
+    Math.max(laneOf(run, each), noteLane(run.trace, run.info.lanes, each)),
+  );
   const texts = [step.text, step.answer].map((text) => renderText(text, scene));
   const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]].join(' ').match(/\bc\d+\b/g);
   return {

@@ -48,11 +48,18 @@ export const replication: Lesson = {
       waits: 'a put to begin',
       when: thereafter(becomes('leader'), thereafter(returns(isPut), begins(isPut))),
       camera: { beforeMs: 15, afterMs: 12 },
-      terms: ['To *replicate* an entry is to copy it to the other members, or *replicas*. The leader *appends* it to its log, and sends it in a message that is also called an append.', 'Data is safe on disk only once the member *syncs* it, with a slow call named *fsync*.'],
+      terms: [
+        'To *replicate* an entry is to copy it to the other members, or *replicas*. The leader *appends* it to its log, and sends it in a message that is also called an append.',
+        'Data is safe on disk only once the member *syncs* it, with a slow call named *fsync*.',
+      ],
       text: 'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log. The entry must be replicated to the other members and written to disk.',
       question: {
         prompt: 'What does the leader do first?',
-        choices: ['It syncs the entry to disk, and then sends it', 'It sends the entry while its disk is syncing', 'It responds to the client, and then sends it'],
+        choices: [
+          'It syncs the entry to disk, and then sends it',
+          'It sends the entry while its disk is syncing',
+          'It responds to the client, and then sends it',
+        ],
         right: 1,
       },
       reveal: carriesEntries,
@@ -77,7 +84,11 @@ export const replication: Lesson = {
       text: 'One of the two followers has synced the entry to disk and acknowledges it. The other follower’s response has not arrived yet.',
       question: {
         prompt: 'What does the leader know now?',
-        choices: ['The entry is committed: two of three have it', 'Nothing yet: both followers must have the entry', 'Nothing yet: the follower must apply it first'],
+        choices: [
+          'The entry is committed: two of three have it',
+          'Nothing yet: both followers must have the entry',
+          'Nothing yet: the follower must apply it first',
+        ],
         right: 0,
       },
       reveal: (run, at) => leaderCommits(run, at - 6),
@@ -94,11 +105,17 @@ export const replication: Lesson = {
       waits: 'the other follower to respond',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
-      terms: ['An entry’s *index* is its position in the log. The *commit index* is that of the last committed entry.'],
+      terms: [
+        'An entry’s *index* is its position in the log. The *commit index* is that of the last committed entry.',
+      ],
       text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
       question: {
         prompt: 'How do they learn it?',
-        choices: ['The leader’s next message has its commit index', 'They ask each other, and count who has that index', 'They advance the commit index after their fsync'],
+        choices: [
+          'The leader’s next message has its commit index',
+          'They ask each other, and count who has that index',
+          'They advance the commit index after their fsync',
+        ],
         right: 0,
       },
       reveal: followerCommits,
@@ -143,7 +160,11 @@ export const replication: Lesson = {
       text: 'The partition heals. The follower lacks the entries of the last 0.7 s.',
       question: {
         prompt: 'Which member works out what is missing?',
-        choices: ['The follower: it asks the other follower for the entries', 'The leader: it goes back when an append is rejected', 'Neither: the leader always resends its whole log'],
+        choices: [
+          'The follower: it asks the other follower for the entries',
+          'The leader: it goes back when an append is rejected',
+          'Neither: the leader always resends its whole log',
+        ],
         right: 1,
       },
       reveal: thereafter(
@@ -343,7 +364,11 @@ export const figure8: Lesson = {
         t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members.`,
       question: {
         prompt: 'Are those entries committed?',
-        choices: ['Yes: the leader has appended them', 'No: that takes three members', 'Yes, once both have synced them'],
+        choices: [
+          'Yes: the leader has appended them',
+          'No: that takes three members',
+          'Yes, once both have synced them',
+        ],
         right: 1,
       },
       reveal: injected('partition'),
@@ -367,7 +392,11 @@ export const figure8: Lesson = {
         t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at an index where the old leader has an entry of term 2.`,
       question: {
         prompt: 'Is that safe?',
-        choices: ['Yes: the entries of term 2 there were never committed', 'No: it should have fetched the old entries first', 'No: two logs must never differ at one index'],
+        choices: [
+          'Yes: the entries of term 2 there were never committed',
+          'No: it should have fetched the old entries first',
+          'No: two logs must never differ at one index',
+        ],
         right: 0,
       },
       reveal: injected('heal'),
@@ -393,7 +422,11 @@ export const figure8: Lesson = {
         t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon the first of them is on four of five members.`,
       question: {
         prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
-        choices: ['Yes: an entry on a majority can never be lost', 'No: another leader could still overwrite it', 'Yes, provided that no member has rejected it'],
+        choices: [
+          'Yes: an entry on a majority can never be lost',
+          'No: another leader could still overwrite it',
+          'Yes, provided that no member has rejected it',
+        ],
         right: 1,
       },
       reveal: onItsLane(event('commit')),
@@ -416,7 +449,11 @@ export const figure8: Lesson = {
         t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
       question: {
         prompt: 'What happens to the committed entry?',
-        choices: ['It stays, because a majority has it', 'It is overwritten by another one', 'The new leader copies it from a voter'],
+        choices: [
+          'It stays, because a majority has it',
+          'It is overwritten by another one',
+          'The new leader copies it from a voter',
+        ],
         right: 1,
       },
       reveal: event('violation'),
@@ -436,7 +473,11 @@ export const figure8: Lesson = {
         t`This is the same scenario with the correct rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and replicates the entries of term 2.`,
       question: {
         prompt: 'When does it consider them committed?',
-        choices: ['Once all five members have the entries of term 2', 'Once three members have an entry of its own term', 'Once three members have acknowledged them a second time'],
+        choices: [
+          'Once all five members have the entries of term 2',
+          'Once three members have an entry of its own term',
+          'Once three members have acknowledged them a second time',
+        ],
         right: 1,
       },
       reveal: onItsLane(event('commit')),

@@ -67,7 +67,11 @@ export const snapshotInstall: Lesson = {
         t`${nameOf(run, isolated(run))} is partitioned. ${laneNameAt(run, at)} has just saved a snapshot of its whole state as of entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
         prompt: 'What is a snapshot for?',
-        choices: ['To undo entries that turn out to be wrong', 'To let the member discard old entries', 'To serve reads without asking the leader'],
+        choices: [
+          'To undo entries that turn out to be wrong',
+          'To let the member discard old entries',
+          'To serve reads without asking the leader',
+        ],
         right: 1,
       },
       reveal: leaderSaves,
@@ -88,7 +92,11 @@ export const snapshotInstall: Lesson = {
       question: {
         prompt:
           'The follower rejects the next append and reports where its log ends. What can the leader send?',
-        choices: ['The entries from there on, as it always does', 'Its whole state, instead of the entries', 'Only its newest entries, leaving a gap'],
+        choices: [
+          'The entries from there on, as it always does',
+          'Its whole state, instead of the entries',
+          'Only its newest entries, leaving a gap',
+        ],
         right: 1,
       },
       reveal: sent('MsgSnap'),
@@ -108,7 +116,11 @@ export const snapshotInstall: Lesson = {
         t`The snapshot has arrived at ${laneNameAt(run, at)}, which has its own database and log.`,
       question: {
         prompt: 'What happens to them?',
-        choices: ['The keys that it lacks are merged into them', 'Both are replaced by the snapshot', 'Its log is kept, and replayed on the snapshot'],
+        choices: [
+          'The keys that it lacks are merged into them',
+          'Both are replaced by the snapshot',
+          'Its log is kept, and replayed on the snapshot',
+        ],
         right: 1,
       },
       reveal: event('snapshotInstalled'),
@@ -129,7 +141,11 @@ export const snapshotInstall: Lesson = {
       text: 'Meanwhile the leader has appended more entries.',
       question: {
         prompt: 'How does the member get the entries after the snapshot?',
-        choices: ['In a second, smaller snapshot', 'As appends, from the leader’s log', 'By asking the other follower for them'],
+        choices: [
+          'In a second, smaller snapshot',
+          'As appends, from the leader’s log',
+          'By asking the other follower for them',
+        ],
         right: 1,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === isolated(run)),
@@ -199,7 +215,11 @@ export const membershipChange: Lesson = {
       text: ({ run }) => t`Now an operator requests the promotion of n${memberOf(run, 'promoteMember')}.`,
       question: {
         prompt: 'When does the leader accept the request?',
-        choices: ['Immediately, because an operator asks for it', 'When the learner has nearly caught up', 'When every voter has agreed to it'],
+        choices: [
+          'Immediately, because an operator asks for it',
+          'When the learner has nearly caught up',
+          'When every voter has agreed to it',
+        ],
         right: 1,
       },
       reveal: thereafter(
@@ -223,7 +243,11 @@ export const membershipChange: Lesson = {
         t`An operator requests the removal of n${memberOf(run, 'removeMember')}, which is the leader of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
       question: {
         prompt: 'What happens?',
-        choices: ['It is rejected, because a leader can’t be removed', 'It commits its own removal, and another is elected', 'It leaves at once, and its successor commits the change'],
+        choices: [
+          'It is rejected, because a leader can’t be removed',
+          'It commits its own removal, and another is elected',
+          'It leaves at once, and its successor commits the change',
+        ],
         right: 1,
       },
       reveal: becomes('leader'),

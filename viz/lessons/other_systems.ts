@@ -49,7 +49,11 @@ const sameFault: Lesson = {
       text: 'The first cluster is etcd, and the second is Redis with Sentinel. In both, the leader and the client c1 have just been partitioned from the other two machines. Now c1 writes x.',
       question: {
         prompt: 'Does etcd acknowledge the write?',
-        choices: ['No: c1 waits, and then times out', 'Yes: the leader has x on its disk', 'Yes, and it replicates x later'],
+        choices: [
+          'No: c1 waits, and then times out',
+          'Yes: the leader has x on its disk',
+          'Yes, and it replicates x later',
+        ],
         right: 0,
       },
       reveal: noted(/^c1 stored/),
@@ -69,7 +73,11 @@ const sameFault: Lesson = {
       text: 'Redis calls its leader the *primary*. The primary responds first, and replicates asynchronously.',
       question: {
         prompt: 'How does Redis respond to c1?',
-        choices: ['It makes c1 wait for a replica', 'It reports that its replicas are gone', 'It reports that x is stored'],
+        choices: [
+          'It makes c1 wait for a replica',
+          'It reports that its replicas are gone',
+          'It reports that x is stored',
+        ],
         right: 2,
       },
       reveal: noted(/^c1 stored/),
@@ -89,7 +97,11 @@ const sameFault: Lesson = {
       text: 'Meanwhile the other two have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
       question: {
         prompt: 'Does c2 find it?',
-        choices: ['No: the old primary discards its data', 'Yes: the two primaries merge their data', 'Yes: an acknowledged write always wins'],
+        choices: [
+          'No: the old primary discards its data',
+          'Yes: the two primaries merge their data',
+          'Yes: an acknowledged write always wins',
+        ],
         right: 0,
       },
       reveal: noted(/^c2 found/),
@@ -121,7 +133,9 @@ const zookeeper: Lesson = {
       waits: 'a write to be acknowledged',
       when: noted(/^c1 stored true/),
       camera: { beforeMs: 100, afterMs: 40 },
-      terms: ['*ZooKeeper* is a store like etcd, with a consensus protocol of its own. It calls its members servers.'],
+      terms: [
+        '*ZooKeeper* is a store like etcd, with a consensus protocol of its own. It calls its members servers.',
+      ],
       text: 'A majority has x, and c1 has its acknowledgement. But the leader’s messages to the server that c2 uses are delayed. Now c2 reads x.',
       question: {
         prompt: 'What does c2 receive?',
@@ -201,11 +215,17 @@ const manyGroups: Lesson = {
       waits: 'the split request',
       when: requests(/split/),
       camera: { beforeMs: 60, afterMs: 20 },
-      terms: ['A *range* is all keys between two keys. A *Raft group* is a set of members with one log and one leader.'],
+      terms: [
+        'A *range* is all keys between two keys. A *Raft group* is a set of members with one log and one leader.',
+      ],
       text: 'As in TiKV and CockroachDB, the keys here are divided into ranges, and each range is a Raft group. The first range has grown, so c1, which manages range placement, requests a split.',
       question: {
         prompt: 'How does the new half get a leader?',
-        choices: ['The leader of the first range leads them all', 'c1 appoints one, as it manages placement', 'It holds an election of its own'],
+        choices: [
+          'The leader of the first range leads them all',
+          'c1 appoints one, as it manages placement',
+          'It holds an election of its own',
+        ],
         right: 2,
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
@@ -221,12 +241,18 @@ const manyGroups: Lesson = {
       waits: 'a client to give up waiting',
       when: noted(/gave-up-on/),
       camera: { beforeMs: 450, afterMs: 30 },
-      terms: ['A *transaction*, such as a transfer, changes several keys: all or none. A *rollback* cancels it.'],
+      terms: [
+        'A *transaction*, such as a transfer, changes several keys: all or none. A *rollback* cancels it.',
+      ],
       text: ({ run, at }) =>
         t`A transfer locks two accounts, and commits by writing a commit record at the first one. ${noteAt(run, at).slice(0, 2)} has hit such a lock, and has checked ten times for the commit record. There is none.`,
       question: {
         prompt: 'What may it do?',
-        choices: ['Write a rollback record in its place', 'Remove the lock, and write nothing', 'Only wait for the lock’s owner to return'],
+        choices: [
+          'Write a rollback record in its place',
+          'Remove the lock, and write nothing',
+          'Only wait for the lock’s owner to return',
+        ],
         right: 0,
       },
       reveal: thereafter(requests(/end/), itsReturn),
@@ -287,12 +313,18 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 1500, afterMs: 400 },
-      terms: ['A *ping* asks a machine whether it is alive. To *gossip* is to pass news to a few random machines, which pass it on.'],
+      terms: [
+        'A *ping* asks a machine whether it is alive. To *gossip* is to pass news to a few random machines, which pass it on.',
+      ],
       text: ({ run, at }) =>
         t`Every second, each machine pings one other machine. ${laneNameAt(run, at)} has just crashed, and will not respond to the next ping.`,
       question: {
         prompt: 'What happens next?',
-        choices: ['The machine that pinged it declares it dead', 'Others ping it too, and then it is suspected', 'The others elect a leader, which then decides'],
+        choices: [
+          'The machine that pinged it declares it dead',
+          'Others ping it too, and then it is suspected',
+          'The others elect a leader, which then decides',
+        ],
         right: 1,
       },
       reveal: logged(/is suspect/),
@@ -312,7 +344,11 @@ const gossip: Lesson = {
       text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t.',
       question: {
         prompt: 'Which machine declares it dead?',
-        choices: ['Any machine that has waited long enough', 'A majority of the machines, by a vote', 'Only the machine that suspected it first'],
+        choices: [
+          'Any machine that has waited long enough',
+          'A majority of the machines, by a vote',
+          'Only the machine that suspected it first',
+        ],
         right: 0,
       },
       reveal: logged(/is dead/),

@@ -117,7 +117,8 @@ export class LessonPlayer {
     parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
     document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
     const pair = below === null ? null : { second: below, names };
-    if (this.view === null) parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
+    if (this.view === null)
+      parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
     // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
     parts.page.addEventListener(
       'keydown',
@@ -183,7 +184,10 @@ export class LessonPlayer {
     const known = this.chosen.get(step) ?? null;
     parts.page.classList.toggle('is-asking', scene !== undefined && known === null);
     // A beginners' lesson ends on the picture of its last step.
-    this.stage(scene === undefined && this.lesson.plain !== undefined ? step - 1 : step, scene !== undefined && known === null);
+    this.stage(
+      scene === undefined && this.lesson.plain !== undefined ? step - 1 : step,
+      scene !== undefined && known === null,
+    );
     if (scene === undefined) {
       curtain.open();
       void this.view?.play(step - 1, true);
@@ -409,7 +413,9 @@ class LessonPanel {
         ...choices,
       ),
       revealed ? renderAnswer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
-      place.isPlaying === true ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`) : null,
+      place.isPlaying === true
+        ? h('p', { class: 'lesson-waits', role: 'status' }, t`Watch what happens \u2026`)
+        : null,
       this.turn(place),
     ];
   }
@@ -421,7 +427,8 @@ class LessonPanel {
     right: number,
     { chosen, isPlaying }: LessonPosition,
   ): HTMLElement {
-    const state = chosen === null || isPlaying === true ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
+    const state =
+      chosen === null || isPlaying === true ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
     const mark = { right: '\u2713', wrong: '\u2717', other: '', '': '' }[state];
     return h(
       'button',
@@ -453,7 +460,12 @@ class LessonPanel {
         ? null
         : h(
             'button',
-            { type: 'button', class: 'lesson-show', disabled: !arrived, onclick: () => (isPlaying ? skip() : choose(-1)) },
+            {
+              type: 'button',
+              class: 'lesson-show',
+              disabled: !arrived,
+              onclick: () => (isPlaying ? skip() : choose(-1)),
+            },
             isPlaying ? t`Skip` : t`Show me`,
           ),
       h(

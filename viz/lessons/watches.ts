@@ -40,12 +40,18 @@ export const watchResume: Lesson = {
       waits: 'c2 to receive changes',
       when: thereafter(receives(1), receives(1)),
       camera: { beforeMs: 250, afterMs: 30 },
-      terms: ['A *watch* is a request to be told of every change. The changes arrive on a connection called a *stream*.'],
+      terms: [
+        'A *watch* is a request to be told of every change. The changes arrive on a connection called a *stream*.',
+      ],
       text: ({ run, at }) =>
         t`c1 writes, and c2 watches. c2 has just received revision ${revision(run, at)}: every write increments the revision, identically on all members.`,
       question: {
         prompt: 'What must c2 remember to resume on another member?',
-        choices: ['The time of the last event', 'The last revision that it received', 'The id that its member gave the watch'],
+        choices: [
+          'The time of the last event',
+          'The last revision that it received',
+          'The id that its member gave the watch',
+        ],
         right: 1,
       },
       reveal: receives(1),
@@ -85,7 +91,11 @@ export const watchResume: Lesson = {
         t`Now c2 is connected to ${laneNameAt(run, at)}. That whole machine dies without closing its connections. The other two elect a new leader, and c1 keeps writing.`,
       question: {
         prompt: 'What does c2 notice first?',
-        choices: ['Only that nothing arrives', 'Its connection closes at once', 'An event from the new leader'],
+        choices: [
+          'Only that nothing arrives',
+          'Its connection closes at once',
+          'An event from the new leader',
+        ],
         right: 0,
       },
       reveal: begins,
@@ -105,7 +115,11 @@ export const watchResume: Lesson = {
       text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {
         prompt: 'What does c2 get?',
-        choices: ['Only the changes from now on', 'Every change since its last one', 'The current value of every key'],
+        choices: [
+          'Only the changes from now on',
+          'Every change since its last one',
+          'The current value of every key',
+        ],
         right: 1,
       },
       reveal: receives(2),
@@ -221,7 +235,11 @@ export const v2Watch: Lesson = {
         t`${slow} runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change. It has just received change ${noteAt(run, at).event.index}, and takes eleven seconds to process it. The other clients keep writing.`,
       question: {
         prompt: 'How much history does a member keep for v2 watchers?',
-        choices: ['Whatever a watcher has not read yet', 'The last 1,000 changes of all keys together', 'The last 1,000 changes of each key'],
+        choices: [
+          'Whatever a watcher has not read yet',
+          'The last 1,000 changes of all keys together',
+          'The last 1,000 changes of each key',
+        ],
         right: 1,
       },
       reveal: overwritten,
@@ -265,7 +283,11 @@ export const v2Watch: Lesson = {
       text: 'It follows etcd’s documentation: it reads the key’s current value, and resumes watching from the index in the error.',
       question: {
         prompt: 'Which of the missed changes will it receive?',
-        choices: ['None: it sees only their end result', 'All of them, but a little later', 'Those that are among the last 1,000'],
+        choices: [
+          'None: it sees only their end result',
+          'All of them, but a little later',
+          'Those that are among the last 1,000',
+        ],
         right: 0,
       },
       reveal: requests(null),
@@ -286,7 +308,11 @@ export const v2Watch: Lesson = {
       text: 'This run uses the v3 API. c1 makes 1,200 changes through v3, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
       question: {
         prompt: 'What does c2 get?',
-        choices: ['An error, as with v2', 'Only the current value of each key', 'All missed changes, in order'],
+        choices: [
+          'An error, as with v2',
+          'Only the current value of each key',
+          'All missed changes, in order',
+        ],
         right: 2,
       },
       reveal: receivesBatch,

@@ -22,7 +22,8 @@ const replayedEventsMax = 400_000;
 
 /** Replays a run to record its views. Returns null if the viewer cannot reproduce the run. */
 export async function replayViews({ info, trace, machines }: RunModel): Promise<ViewHistory | null> {
-  if (workerClass() === undefined || trace.length > replayedEventsMax || machines.length > viewedMachinesMax) return null;
+  if (workerClass() === undefined || trace.length > replayedEventsMax || machines.length > viewedMachinesMax)
+    return null;
   try {
     const replay = await simulateWithViews(specOf(info), () => undefined);
     return replay.info.digest === info.digest ? (replay.views ?? null) : null;

@@ -27,7 +27,8 @@ export class ViewHistory {
       this.byLane.set(sample.lane, own);
       own.push(sample);
       const { timer } = sample.view;
-      if (timer !== undefined) this.longestTimerMs = Math.max(this.longestTimerMs, timer.endMs - timer.startMs);
+      if (timer !== undefined)
+        this.longestTimerMs = Math.max(this.longestTimerMs, timer.endMs - timer.startMs);
     }
   }
 
@@ -74,6 +75,11 @@ function tracedLog(model: RunModel, lane: number, atNs: number): LogView {
 }
 
 /** Returns a machine's value of a key right after `event`, or undefined if it has none. */
-export function valueAt({ views, trace }: RunModel, lane: number, key: string, event: number): string | undefined {
+export function valueAt(
+  { views, trace }: RunModel,
+  lane: number,
+  key: string,
+  event: number,
+): string | undefined {
   return views?.at(lane, trace.timesNs[event] as number)?.view.data?.values[key];
 }

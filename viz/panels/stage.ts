@@ -90,7 +90,9 @@ export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | nul
     }
     return t`The machines start`;
   }
-  const flag = model.flags.findLast((each) => each.atNs <= atNs && (step === undefined || concerns(model, step, each)));
+  const flag = model.flags.findLast(
+    (each) => each.atNs <= atNs && (step === undefined || concerns(model, step, each)),
+  );
   // The long description of a crash says what happened to the disk, which is a lesson of its own.
   const description =
     step !== undefined && flag?.shortDescription?.messageId === 'fault/crash-short'

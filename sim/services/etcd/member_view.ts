@@ -76,7 +76,8 @@ export class MemberViewer {
     const values: [string, string][] = [];
     let visited = 0;
     store.visitHistories((key, generations) => {
-      const pair = generations.at(-1)?.ended === true ? undefined : unlessDamaged(() => store.pairAt(key, version));
+      const pair =
+        generations.at(-1)?.ended === true ? undefined : unlessDamaged(() => store.pairAt(key, version));
       if (pair !== undefined) values.push([shorten(key), shorten(pair.value)]);
       return values.length < keysMax && ++visited < keysVisitedMax;
     });
@@ -131,7 +132,8 @@ export class MemberViewer {
   }
 }
 
-const shorten = (bytes: ByteString | undefined): string => toText((bytes ?? '').slice(0, textMax) as ByteString);
+const shorten = (bytes: ByteString | undefined): string =>
+  toText((bytes ?? '').slice(0, textMax) as ByteString);
 
 /** Returns undefined if a disk fault has damaged what `read` reads. The member will find that out by itself. */
 function unlessDamaged<Value>(read: () => Value): Value | undefined {
@@ -176,7 +178,8 @@ function commandOf(entry: Entry, { ids }: MemberState): Pick<LogEntryView, 'comm
     return isSetup ? { command: 'setup', isInternal: true } : { command: 'v2' };
   }
   const { request } = read;
-  if (request.kind === 'put') return { command: `${shorten(request.put.key)} = ${shorten(request.put.value)}` };
+  if (request.kind === 'put')
+    return { command: `${shorten(request.put.key)} = ${shorten(request.put.value)}` };
   if (request.kind === 'delete_range') return { command: `delete ${shorten(request.delete_range.key)}` };
   if (request.kind.startsWith('cluster_')) return { command: 'setup', isInternal: true };
   return { command: request.kind.replace(/^lease_(?=grant|revoke)/, '').replaceAll('_', ' ') };

@@ -25,7 +25,14 @@ describe('every lesson', () => {
 function readCourse(): string {
   const texts = lessons.flatMap((lesson) => [
     ...resolveScenes(lesson, simulateRuns(lesson)).flatMap((scene, at) => {
-      const { terms = [], text, title, question, answer, assert } = lesson.steps[at] as (typeof lesson.steps)[number];
+      const {
+        terms = [],
+        text,
+        title,
+        question,
+        answer,
+        assert,
+      } = lesson.steps[at] as (typeof lesson.steps)[number];
       const all = [...terms, text, title, question.prompt, ...question.choices, answer, assert.claim];
       return all.map((each) => renderText(each, scene));
     }),
@@ -34,12 +41,15 @@ function readCourse(): string {
   return texts.join('\n');
 }
 
-it.for(['en', 'zh'] as const)('the course defines each standard term where it first uses it: %s', (language) => {
-  const text = language === 'zh' ? inChinese(readCourse) : readCourse();
-  for (const term of standardTerms[language]) {
-    const at = text.search(patternOf(term));
-    const line = text.slice(text.lastIndexOf('\n', at) + 1, text.indexOf('\n', at));
-    const asterisks = text.slice(0, at).replaceAll(/[^*]/g, '').length;
-    expect.soft(at >= 0 && asterisks % 2 === 1, `"${term}" in: ${line}`).toBe(true);
-  }
-});
+it.for(['en', 'zh'] as const)(
+  'the course defines each standard term where it first uses it: %s',
+  (language) => {
+    const text = language === 'zh' ? inChinese(readCourse) : readCourse();
+    for (const term of standardTerms[language]) {
+      const at = text.search(patternOf(term));
+      const line = text.slice(text.lastIndexOf('\n', at) + 1, text.indexOf('\n', at));
+      const asterisks = text.slice(0, at).replaceAll(/[^*]/g, '').length;
+      expect.soft(at >= 0 && asterisks % 2 === 1, `"${term}" in: ${line}`).toBe(true);
+    }
+  },
+);

@@ -101,7 +101,8 @@ export function checkLesson(lesson: Lesson): void {
       ...step.question.choices,
     ];
     for (const text of texts) expect(renderText(text, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
-    for (const text of [...texts, ...(step.terms ?? []), step.title, step.assert.claim]) checkChinese(text, scene);
+    for (const text of [...texts, ...(step.terms ?? []), step.title, step.assert.claim])
+      checkChinese(text, scene);
     checkStatements([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
     expect(
       inChinese(() => step.assert.holds(scene)),

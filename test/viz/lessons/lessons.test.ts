@@ -127,7 +127,9 @@ it('no letter is the right answer to half of the questions', () => {
 it('the length of a choice does not give the answer away', () => {
   // Choices that depend on the run differ only in a name or a number.
   const questions = lessons.flatMap(({ steps }) =>
-    steps.map(({ question }) => question).filter(({ choices }) => choices.every((each) => typeof each === 'string')),
+    steps
+      .map(({ question }) => question)
+      .filter(({ choices }) => choices.every((each) => typeof each === 'string')),
   );
   const chance = questions.reduce((sum, { choices }) => sum + 1 / choices.length, 0);
   const winsOf = (sign: number): number =>

@@ -29,9 +29,13 @@ export const technicalTerms = {
  */
 export const standardTerms = {
   en: [
-    ...'member cluster timeout crash etcd key latency safety liveness partition heal PreVote pre-vote'.split(' '),
+    ...'member cluster timeout crash etcd key latency safety liveness partition heal PreVote pre-vote'.split(
+      ' ',
+    ),
     ...'replica append sync fsync acknowledg index stale snapshot voter quorum learner promot'.split(' '),
-    ...'linearizab checker ReadIndex serializab watch stream lease TTL renew revok quota alarm disarm'.split(' '),
+    ...'linearizab checker ReadIndex serializab watch stream lease TTL renew revok quota alarm disarm'.split(
+      ' ',
+    ),
     ...'Sentinel primary transaction rollback ping gossip'.split(' '),
     'steps down',
     'commit index',
@@ -40,7 +44,9 @@ export const standardTerms = {
     'Raft group',
   ],
   zh: [
-    ...'成员 集群 崩溃 etcd 键 安全性 活性 分区 PreVote 预投票 追加 fsync 索引 陈旧 快照 法定人数 学习者'.split(' '),
+    ...'成员 集群 崩溃 etcd 键 安全性 活性 分区 PreVote 预投票 追加 fsync 索引 陈旧 快照 法定人数 学习者'.split(
+      ' ',
+    ),
     ...'线性一致 检查器 ReadIndex 监听 租约 续约 配额 告警 Sentinel 主节点 事务 回滚 防护令牌'.split(' '),
   ],
 };
