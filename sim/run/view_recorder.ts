@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkInput } from '../base/input.ts';
 import { type MachineView, viewedMachinesMax, type ViewSample } from '../trace/machine_view.ts';
+import { copyData } from './datagrams.ts';
 import { VirtualMachine } from './machine.ts';
 import type { World } from './world.ts';
 
@@ -99,5 +100,6 @@ const viewSchema = z
 
 /** Validates what a process's `inspect` returned, and copies it. Throws UsageError. */
 export function checkView(view: unknown, machine: string): MachineView {
-  return checkInput(viewSchema, view, `${machine}: inspect()`);
+  checkInput(viewSchema, view, `${machine}: inspect()`);
+  return copyData(view) as MachineView;
 }

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { lessons } from '../../viz/lessons/all_lessons.ts';
+import { lessons } from '../viz/lessons/course.ts';
 import { measureLabels } from './stage_labels.ts';
 import { describePage } from './viewer_fixture.ts';
 
