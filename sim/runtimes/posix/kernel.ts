@@ -19,6 +19,8 @@ import { setOf } from './signals.ts';
 export interface Command {
   /** Its absolute path on the machine. */
   readonly program: string;
+  /** The name that it sees as argv[0] (default: `program`). */
+  readonly name?: string;
   /** The arguments after the program's name. */
   readonly args?: readonly string[];
   /** The environment variables, besides HOSTNAME and HOME. USER names the only user (default `user`). */
@@ -158,7 +160,7 @@ export class Kernel {
 
   /** Starts a process without a parent. Throws SystemError or FileError if the program cannot be executed. */
   spawn(command: Command, onLine: (line: string, pid: number) => void): KernelProcess {
-    const { program, args = [], env = {}, cwd = '/', stdin = '' } = command;
+    const { program, name: programName = program, args = [], env = {}, cwd = '/', stdin = '' } = command;
     const directory = this.host.files.realpath(cwd);
     const process = new KernelProcess(this.host.machine.allocatePid(), this.load(program));
     process.directory = directory;
@@ -171,7 +173,7 @@ export class Kernel {
     this.processes.set(process.pid, process);
     this.startMain(
       process,
-      [program, ...args],
+      [programName, ...args],
       variables.map(([name, value]) => `${name}=${value}`),
     );
     return process;

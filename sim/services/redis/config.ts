@@ -104,18 +104,28 @@ const listening = (port: number): RedisDirectives => ({
   bind: '0.0.0.0',
   'protected-mode': false,
   dir: dataDirectory,
+  // Valkey warns about a larger one at every start.
+  'tcp-backlog': 128,
 });
 
 /** Returns a server's configuration file. `primary` is the machine that it replicates, if any. */
 export function serverConfig({ password, config }: RedisSettings, primary: number | undefined): string {
   return format({
     ...listening(serverPort),
+    // Without a limit, a 32-bit build warns at every start.
+    maxmemory: '1gb',
     // By default the primary waits 5 s for more replicas before it starts a full sync.
     'repl-diskless-sync-delay': 0,
     ...(password !== undefined && { requirepass: quote(password), primaryauth: quote(password) }),
     ...(primary !== undefined && { replicaof: `${addressOf(primary)} ${serverPort}` }),
     ...config,
   });
+}
+
+/** Returns the path of the file that lists a server's append-only files. */
+export function aofManifestOf({ config }: RedisSettings): string {
+  const { appenddirname = 'appendonlydir', appendfilename = 'appendonly.aof' } = config;
+  return `${dataDirectory}/${String(appenddirname)}/${String(appendfilename)}.manifest`.replaceAll('"', '');
 }
 
 const sentinelIdOf = (machine: number): string => String(machine).padStart(40, '0');

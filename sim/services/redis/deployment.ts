@@ -5,6 +5,9 @@
  *
  *     7:S 01 Jan 2024 00:00:01.250 * Connecting to PRIMARY 10.0.0.1:6379
  *
+ * A power loss can leave garbage at the end of an append-only file. Valkey then refuses to start, and asks for
+ * `valkey-check-aof --fix`. The next start runs that instead of the server, as an operator would.
+ *
  * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed primary
  * which still considers itself one ranks below its successor.
  */
