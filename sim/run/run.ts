@@ -57,6 +57,7 @@ import { type CheckReport, instanceSchema, type RunParameters, type ServiceInsta
 import { WorkloadPhases } from './workload_phases.ts';
 import { programScript, type WorkloadRuntime } from './workload_program.ts';
 import { World } from './world.ts';
+import { withoutCombinations } from './deployment.ts';
 import { Recorder } from './recorder.ts';
 
 /** Everything that a run is a function of, besides the build. */
@@ -456,7 +457,10 @@ export class Run {
   private check(): RunInfo {
     const { services, state, world } = this;
     const { scenario } = this.request;
-    world.end(services.flatMap(({ service, machines }) => (service.collapsed === true ? machines : [])));
+    const servers = services.filter(({ service }) =>
+      withoutCombinations({ service }).some(({ collapsed }) => collapsed === true),
+    );
+    world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
     if (scenario.expectsRequests === true && this.isIdle() && !this.phases.hasSetupFailed)

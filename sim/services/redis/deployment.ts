@@ -22,8 +22,7 @@ import { loadEngine, type PosixObserver, PosixRuntime } from '../../runtimes/pos
 import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';
 import { CommandTap } from './commands.ts';
-import {
-  dataDirectory,
+import { aofManifestOf, dataDirectory,
   type RedisSettings,
   sentinelConfig,
   sentinelPort,
@@ -39,6 +38,8 @@ export interface Instance {
   isPrimary: boolean;
   /** Whether it has ever caught up with a primary. */
   hasSynchronized: boolean;
+  /** Whether it refused to start because of a damaged append-only file. */
+  needsRepair: boolean;
   epoch: number;
   /** The warnings since it last started. */
   warnings: string[];
@@ -56,6 +57,7 @@ const warningsShown = 3;
 const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
 const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
 const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
+const damagedLine = /^Bad file format reading the append only file/;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */
@@ -67,7 +69,7 @@ export class Deployment {
   readonly servers: readonly Instance[];
   private readonly sentinels: readonly Instance[];
   private readonly context: ServiceContext;
-  private readonly hasReplicas: boolean;
+  private readonly settings: RedisSettings;
   private readonly runtimes: PosixRuntime[] = [];
   private promotions = 0;
 
@@ -75,12 +77,12 @@ export class Deployment {
     const { world, members } = context;
     this.world = world;
     this.context = context;
-    this.hasReplicas = settings.replicas > 0;
+    this.settings = settings;
     // In processes(), a standalone server may be given several machines. Each is then a primary of its own.
     const servers = settings.sentinels === 0 ? members : members.slice(0, 1 + settings.replicas);
     const sentinels = members.slice(0, settings.sentinels);
     const primaryOf = (machine: number) =>
-      this.hasReplicas && machine !== servers[0] ? servers[0] : undefined;
+      settings.replicas > 0 && machine !== servers[0] ? servers[0] : undefined;
     this.servers = this.install('server', servers, sentinels.length > 0, (machine) =>
       serverConfig(settings, primaryOf(machine)),
     );
@@ -129,13 +131,18 @@ export class Deployment {
   ): Instance[] {
     const { world, context } = this;
     const configFile = `${dataDirectory}/${kind === 'server' ? 'valkey' : 'sentinel'}.conf`;
+    const instanceOf = ({ machine }: ProcessHost) => instances[machines.indexOf(machine.number)] as Instance;
     const runtime = new PosixRuntime({
       engine: loadEngine('valkey'),
-      command({ files, machine }) {
+      command: (host) => {
+        const { files, machine } = host;
         if (files.peek(configFile) === null) files.install(configFile, Buffer.from(configOf(machine.number)));
-        return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
+        if (!instanceOf(host).needsRepair)
+          return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
+        instanceOf(host).needsRepair = false;
+        return { program, name: 'valkey-check-aof', args: ['--fix', aofManifestOf(this.settings)], stdin: 'y\n' };
       },
-      observe: (host) => this.observe(host, instances[machines.indexOf(host.machine.number)] as Instance),
+      observe: (host) => this.observe(host, instanceOf(host)),
     });
     this.runtimes.push(runtime);
     const spawnOn = (number: number): SpawnedProcess => {
@@ -149,7 +156,8 @@ export class Deployment {
       hasStarted: false,
       isPrimary: false,
       hasSynchronized: false,
-      epoch: 0,
+      needsRepair: false,
+        epoch: 0,
       warnings: [],
     }));
     for (const machine of machines) this.traceClients(machine, kind === 'server' ? serverPort : sentinelPort);
@@ -181,6 +189,7 @@ export class Deployment {
         // Valkey rewrites the file later, so only an error at the first start is the user's.
         if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
         if (startedLine.test(text)) instance.hasStarted = true;
+        if (damagedLine.test(text)) instance.needsRepair = true;
         if (synchronizedLine.test(text)) instance.hasSynchronized = true;
         if (instance.hasStarted && (role === 'M' || role === 'S'))
           this.updateRole(host, instance, role, text);
@@ -196,7 +205,7 @@ export class Deployment {
 
   private updateRole(host: ProcessHost, instance: Instance, role: 'M' | 'S', text: string): void {
     instance.isPrimary = role === 'M';
-    if (!this.hasReplicas) return;
+    if (this.settings.replicas === 0) return;
     if (text.startsWith('PRIMARY MODE enabled')) instance.epoch = ++this.promotions;
     const address = followsLine.exec(text)?.[1];
     const followed = this.servers.find(({ spawned }) => addressOf(spawned.number) === address);
