@@ -122,10 +122,9 @@ export function serverConfig({ password, config }: RedisSettings, primary: numbe
   });
 }
 
-/** Returns the path of the file that lists a server's append-only files. */
-export function aofManifestOf({ config }: RedisSettings): string {
-  const { appenddirname = 'appendonlydir', appendfilename = 'appendonly.aof' } = config;
-  return `${dataDirectory}/${String(appenddirname)}/${String(appendfilename)}.manifest`.replaceAll('"', '');
+/** Returns the directory of a server's append-only files. */
+export function aofDirectoryOf({ config }: RedisSettings): string {
+  return `${dataDirectory}/${String(config['appenddirname'] ?? 'appendonlydir').replaceAll('"', '')}`;
 }
 
 const sentinelIdOf = (machine: number): string => String(machine).padStart(40, '0');

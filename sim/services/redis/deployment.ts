@@ -22,7 +22,7 @@ import { loadEngine, type PosixObserver, PosixRuntime } from '../../runtimes/pos
 import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';
 import { CommandTap } from './commands.ts';
-import { aofManifestOf, dataDirectory,
+import { aofDirectoryOf, dataDirectory,
   type RedisSettings,
   sentinelConfig,
   sentinelPort,
@@ -38,8 +38,8 @@ export interface Instance {
   isPrimary: boolean;
   /** Whether it has ever caught up with a primary. */
   hasSynchronized: boolean;
-  /** Whether it refused to start because of a damaged append-only file. */
-  needsRepair: boolean;
+  /** The name of the append-only file because of which it last refused to start, or null. */
+  damagedFile: string | null;
   epoch: number;
   /** The warnings since it last started. */
   warnings: string[];
@@ -57,7 +57,7 @@ const warningsShown = 3;
 const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
 const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
 const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
-const damagedLine = /^Bad file format reading the append only file/;
+const damagedLine = /^Bad file format reading the append only file (.+?): /;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */
@@ -137,10 +137,13 @@ export class Deployment {
       command: (host) => {
         const { files, machine } = host;
         if (files.peek(configFile) === null) files.install(configFile, Buffer.from(configOf(machine.number)));
-        if (!instanceOf(host).needsRepair)
+        const { damagedFile } = instanceOf(host);
+        if (damagedFile === null)
           return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
-        instanceOf(host).needsRepair = false;
-        return { program, name: 'valkey-check-aof', args: ['--fix', aofManifestOf(this.settings)], stdin: 'y\n' };
+        instanceOf(host).damagedFile = null;
+        // Valkey's message says to pass the manifest, but then the tool of 9.1 rejects every RDB base file.
+        const args = ['--fix', `${aofDirectoryOf(this.settings)}/${damagedFile}`];
+        return { program, name: 'valkey-check-aof', args, stdin: 'y\n' };
       },
       observe: (host) => this.observe(host, instanceOf(host)),
     });
@@ -156,7 +159,7 @@ export class Deployment {
       hasStarted: false,
       isPrimary: false,
       hasSynchronized: false,
-      needsRepair: false,
+      damagedFile: null,
         epoch: 0,
       warnings: [],
     }));
@@ -189,7 +192,7 @@ export class Deployment {
         // Valkey rewrites the file later, so only an error at the first start is the user's.
         if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
         if (startedLine.test(text)) instance.hasStarted = true;
-        if (damagedLine.test(text)) instance.needsRepair = true;
+        instance.damagedFile ??= damagedLine.exec(text)?.[1] ?? null;
         if (synchronizedLine.test(text)) instance.hasSynchronized = true;
         if (instance.hasStarted && (role === 'M' || role === 'S'))
           this.updateRole(host, instance, role, text);
