@@ -22,7 +22,9 @@ import { loadEngine, type PosixObserver, PosixRuntime } from '../../runtimes/pos
 import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';
 import { CommandTap } from './commands.ts';
-import { aofDirectoryOf, dataDirectory,
+import {
+  aofDirectoryOf,
+  dataDirectory,
   type RedisSettings,
   sentinelConfig,
   sentinelPort,
@@ -160,7 +162,7 @@ export class Deployment {
       isPrimary: false,
       hasSynchronized: false,
       damagedFile: null,
-        epoch: 0,
+      epoch: 0,
       warnings: [],
     }));
     for (const machine of machines) this.traceClients(machine, kind === 'server' ? serverPort : sentinelPort);
