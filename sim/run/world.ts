@@ -197,6 +197,11 @@ export class World implements Topology {
    */
   readonly modules = new Set<string>();
   /**
+   * See `RunParameters.modules`.
+   * @internal
+   */
+  recordedModules: readonly string[] | undefined;
+  /**
    * See `RunInfo.stalledLines`.
    * @internal
    */
