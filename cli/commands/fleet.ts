@@ -102,7 +102,7 @@ export function defineFleet(command: CliCommand): void {
       repeated,
     )
     .option('--batch <T>', 'wall time of a job (default: 1m)', parseDurationMs)
-    .addOptions(runOptions('seed'));
+    .addOptions(runOptions('seed', 'etcd'));
   add('work', 'run jobs', work)
     .option('--jobs <J>', "jobs at a time (default: the machine's cores)", integer(1, 1024))
     .option('--until-done', 'exit when nothing is left (the default for a folder without --listen)')

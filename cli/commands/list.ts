@@ -8,6 +8,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 
 interface ListFlags extends JsonFlags {
   readonly verbose?: true;
+  readonly etcd?: string | true;
 }
 
 /** Defines `detcd list`. */
@@ -19,6 +20,7 @@ export function defineList(command: CliCommand): void {
     )
     .argument('[WORDS...]', 'for example: lease, or disk crash')
     .option('--verbose', 'describe every scenario')
+    .option('--etcd [VERSION]', 'list those that run on upstream etcd, and why the other etcd scenarios do not')
     .json()
     .runs(list);
 }
@@ -30,9 +32,18 @@ function list(words: readonly string[], flags: ListFlags): number {
   });
   if (matches.length === 0)
     throw new UsageError(`detcd list: no scenario matches "${words.join(' ')}". \`detcd list\` shows all.`);
-  if (flags.json === true) printJson(matches);
-  else printGroups(matches, words.length > 0 || flags.verbose === true);
+  const applicable = matches.filter(({ notOnUpstream }) => flags.etcd === undefined || notOnUpstream === undefined);
+  if (flags.json === true) printJson(applicable);
+  else {
+    printNotApplicable(matches.filter((each) => each.group.startsWith('etcd') && !applicable.includes(each)));
+    printGroups(applicable, words.length > 0 || flags.verbose === true);
+  }
   return exitCodes.passed;
+}
+
+function printNotApplicable(scenarios: typeof listedScenarios): void {
+  if (scenarios.length > 0) print(styleFor(process.stdout)('not applicable to upstream etcd', 'bold'));
+  for (const { name, notOnUpstream } of scenarios) print(wrapped(`${name}: ${notOnUpstream}`, '  '));
 }
 
 function printGroups(scenarios: typeof listedScenarios, describe: boolean): void {

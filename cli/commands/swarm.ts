@@ -8,7 +8,7 @@
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
-import { rewriteLine } from '../../core/serve/host/printing.ts';
+import { printError, rewriteLine } from '../../core/serve/host/printing.ts';
 import { version } from '../../core/version.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import {
@@ -39,6 +39,8 @@ import { createExclusively, writeRunFiles } from '../../sim/api/run_files.ts';
 import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
 import { explained } from '../../sim/api/explained_run.ts';
+import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
+import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { formatFooter } from '../shared/run_report.ts';
 
@@ -178,8 +180,10 @@ const runLimitMsDefault = 600_000;
 
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
-  const chosen = chosenScenarios(names);
+  const chosen = chosenScenarios(names, flags);
   const { seed: _, bugs, ...sizes } = runChoice(flags, ...chosen.map(({ scenario }) => scenario));
+  // Build here, so that an error is reported once, and the build does not count towards a run's time limit.
+  if (flags.etcd !== undefined) buildEtcd(flags.etcd);
   const settings: RunSettings = { ...sizes, bugs };
   const timeMs = flags.time ?? Infinity;
   const runs = flags.seeds ?? (timeMs === Infinity ? seedsDefault : Infinity);
@@ -194,7 +198,8 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
   // injected bug can make a goal unreachable.
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
-  const { goalRuns = bugs.length > 0 ? 0 : goalRunsDefault } = flags;
+  // Some goals count events that upstream etcd does not reveal.
+  const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : goalRunsDefault } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
     scenarios: chosen.map(({ scenario }) => scenario.name),
@@ -220,8 +225,18 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   };
 }
 
-function chosenScenarios(names: readonly string[]): ChosenScenario[] {
-  if (names.length === 0) return catalogue.map((scenario) => ({ scenario, own: null }));
+/** Returns the catalogue's scenarios that run on upstream etcd, and lists the others on stderr. */
+function upstreamCatalogue(): CompleteScenario[] {
+  return catalogue.filter((scenario) => {
+    const reason = whyNotOnUpstream(scenario);
+    if (reason !== null) printError(`not applicable to upstream etcd: ${scenario.name}: ${reason}\n`);
+    return reason === null;
+  });
+}
+
+function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): ChosenScenario[] {
+  if (names.length === 0)
+    return (etcd === undefined ? catalogue : upstreamCatalogue()).map((scenario) => ({ scenario, own: null }));
   const chosen = names.map((path): ChosenScenario => {
     if (!namesFile(path)) return { scenario: scenarioNamed(path), own: null };
     const own = loadScenario(path);
@@ -354,7 +369,7 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
-  for (const field of ['build', 'members', 'clients', 'durationMs', 'bugs'] as const) {
+  for (const field of ['build', 'members', 'clients', 'durationMs', 'bugs', 'etcd'] as const) {
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(

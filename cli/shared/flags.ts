@@ -1,5 +1,5 @@
 /** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
@@ -71,16 +71,17 @@ export interface RunFlags extends JsonFlags {
   /** In milliseconds. */
   readonly duration?: number;
   readonly bug?: readonly string[];
+  readonly etcd?: string;
 }
 
 /** The flags that select a run of a scenario. */
-export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug'] as const;
+export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug', 'etcd'] as const;
 
 /**
- * Defines the flags that select a run (`runFlagNames`). `except` omits a flag whose value the command sets
- * itself.
+ * Defines the flags that select a run (`runFlagNames`). `except` omits flags that the command sets itself or
+ * does not support.
  */
-export function runOptions(except?: keyof RunFlags): Option[] {
+export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
   return [
     new Option('--seed <N>', 'the same seed gives the same run, byte for byte (default: 1)').argParser(
       integer(0),
@@ -99,7 +100,16 @@ export function runOptions(except?: keyof RunFlags): Option[] {
     new Option('--bug <IDS>', 'inject these comma-separated bugs; the checkers should find them').argParser(
       (text) => text.split(','),
     ),
-  ].filter((option) => option.name() !== except);
+    etcdOption(),
+  ].filter((option) => !except.some((name) => name === option.name()));
+}
+
+/** `--etcd`, which selects upstream etcd. */
+function etcdOption(): Option {
+  return new Option(
+    '--etcd <VERSION>',
+    "run upstream etcd, which needs Go: a release such as v3.6.18 or 3.7, or the path of a checkout (default: detcd's own etcd)",
+  ).conflicts('bug');
 }
 
 /** Converts the parsed run flags back into command-line arguments, to pass to another process. */
@@ -165,6 +175,8 @@ export function saveRun(
   path?: string,
 ): WrittenFiles | null {
   if (out === false) return null;
+  const { etcd } = file.info.options;
+  const folder = [...name, ...(etcd === undefined ? [] : [basename(resolve(etcd))])].join('-');
   const owner = [name, file.info.options.source && resolve(path ?? '')];
-  return writeRunFiles(out ?? claimDirectory(join('runs', name.join('-')), owner), file);
+  return writeRunFiles(out ?? claimDirectory(join('runs', folder), owner), file);
 }

@@ -2,6 +2,7 @@ import { catalogue } from '../../scenarios/etcd/index.ts';
 import { modelScenarios } from '../../scenarios/models/index.ts';
 import { groupOf } from '../../scenarios/groups.ts';
 import { layoutOf } from '../../sim/run/layout.ts';
+import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 
 interface ListedScenario {
   readonly name: string;
@@ -11,6 +12,8 @@ interface ListedScenario {
   readonly clients: number;
   readonly durationMs: number;
   readonly sometimes: readonly string[];
+  /** Why it does not run with `--etcd`. Absent if it does. */
+  readonly notOnUpstream?: string;
 }
 
 /**
@@ -21,6 +24,7 @@ export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...mode
   (scenario) => {
     const { name, description, clients, durationMs, sometimes } = scenario;
     const members = layoutOf(scenario).primary.members.length;
+    const notOnUpstream = whyNotOnUpstream(scenario);
     return {
       name,
       group: groupOf(name),
@@ -29,6 +33,7 @@ export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...mode
       clients,
       durationMs,
       sometimes: sometimes.map(({ goal }) => goal),
+      ...(notOnUpstream !== null && { notOnUpstream }),
     };
   },
 );

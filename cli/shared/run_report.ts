@@ -45,6 +45,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
       style(wrapped(info.description, ''), 'dim'),
     ],
     [
+      ...(info.options.etcd === undefined ? [] : [formatRow('etcd', `upstream ${info.options.etcd}`)]),
       ...statisticRows(info),
       ...knobRows(info, verbose),
       ...(info.input === undefined ? [] : [wrappedRow('input', info.input)]),
@@ -215,6 +216,7 @@ function goalRows({ sometimes }: RunInfo, verbose: boolean): string[] {
 const statusStyles = [
   { status: 'passed', label: 'passed', color: 'green' },
   { status: 'not exercised', label: 'not exercised', color: 'dim' },
+  { status: 'not applicable', label: 'not applicable', color: 'dim' },
   { status: 'not guaranteed', label: 'not guaranteed', color: 'yellow' },
   { status: 'unknown', label: 'inconclusive', color: 'yellow' },
   { status: 'violated', label: 'failed', color: 'red' },
@@ -228,6 +230,7 @@ function checkRows(checks: readonly CheckResult[], verbose: boolean, style: Styl
   const shownMax = {
     passed: 0,
     'not exercised': 0,
+    'not applicable': 0,
     'not guaranteed': itemsShown,
     unknown: Infinity,
     violated: Infinity,

@@ -13,6 +13,7 @@ import type { CommandPaths } from '../../sim/api/command_lines.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
 import { namesFile } from '../../sim/api/scenario_file.ts';
 import {
+  checkRunsOnUpstream,
   recordedRequest,
   recordedScenario,
   resolveScenario,
@@ -26,9 +27,9 @@ interface RunChoice extends RunOverrides {
   readonly bugs: readonly string[];
 }
 
-/** Converts flags to a run's parameters. Throws UsageError for a bug that none of the scenarios has. */
+/** Converts flags to a run's parameters. Throws UsageError for a flag that does not apply to the scenarios. */
 export function runChoice(
-  { seed = 1, members, clients, duration, bug = [] }: RunFlags,
+  { seed = 1, members, clients, duration, bug = [], etcd }: RunFlags,
   ...scenarios: CompleteScenario[]
 ): RunChoice {
   const known = scenarios.flatMap(({ machines }) => Object.values(machines).flatMap(({ bugs = [] }) => bugs));
@@ -37,7 +38,9 @@ export function runChoice(
     throw new UsageError(
       `--bug: ${etcdBugNamed(unknown)} needs a scenario that has etcd() among its machines.`,
     );
+  if (etcd !== undefined) for (const scenario of scenarios) checkRunsOnUpstream(scenario);
   return {
+    ...(etcd !== undefined && { etcd }),
     seed: String(seed),
     bugs: bug,
     ...(members !== undefined && { members }),

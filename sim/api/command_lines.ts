@@ -19,7 +19,8 @@ export function reproduceCommand(
   const scenario = shellQuote(paths.scenario ?? info.scenario);
   const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
   const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
-  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}`;
+  const etcd = options.etcd === undefined ? '' : ` --etcd ${shellQuote(options.etcd)}`;
+  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}`;
   if (options.imported === undefined)
     return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
   return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;

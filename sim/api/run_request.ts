@@ -6,6 +6,7 @@ import { UsageError, wholeNumber } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
+import { whyNotOnUpstream } from '../services/etcd/service.ts';
 import type { RunInfo, ScenarioSource } from '../trace/run_info.ts';
 import { loadScenario, namesFile } from './scenario_file.ts';
 
@@ -22,6 +23,8 @@ export interface RunOverrides {
   readonly durationMs?: number;
   /** The bugs to inject (default: none). `detcd bugs` lists etcd's. */
   readonly bugs?: readonly string[];
+  /** Runs upstream etcd instead of the scenario's: a release such as `v3.6.18`, or the path of a checkout. */
+  readonly etcd?: string;
 }
 
 /** The schema of `RunOverrides`. */
@@ -31,6 +34,7 @@ export const overridesSchema: z.ZodObject = z
     clients: wholeNumber(1, clientsMax),
     durationMs: wholeNumber(durationMsMin, durationMsMax),
     bugs: z.array(z.string()),
+    etcd: z.string().min(1),
   })
   .partial();
 
@@ -55,9 +59,18 @@ export function scenarioNamed(name: string): CompleteScenario {
   throw new UsageError(`there is no scenario "${name}". ${hint}`);
 }
 
+/** Throws UsageError, with the reason, if the scenario cannot run on upstream etcd. */
+export function checkRunsOnUpstream(scenario: CompleteScenario): void {
+  const reason = whyNotOnUpstream(scenario);
+  if (reason !== null)
+    throw new UsageError(
+      `${scenario.name} is not applicable to upstream etcd: ${reason}. Run it without --etcd, or choose another from \`detcd list --etcd\`.`,
+    );
+}
+
 /** The request that replays a trace, without its scenario and imported directories. */
 export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
-  const { members, clients, durationMs, bugs, load, inputPath, knobs = {} } = info.options;
+  const { members, clients, durationMs, bugs, etcd, load, inputPath, knobs = {} } = info.options;
   return {
     seed: info.seed,
     members,
@@ -67,6 +80,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     knobs,
     faultSchedule: info.faultSchedule,
     ...(load === undefined ? {} : { load }),
+    ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),
   };
 }

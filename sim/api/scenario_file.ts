@@ -14,12 +14,17 @@ import { setReloader } from '../run/reload.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario.ts';
 import { withoutCombinations } from '../run/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
+import { setUpstreamFactory } from '../services/etcd/service.ts';
+import { createUpstreamInstance } from '../services/etcd/upstream/service.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from './errors.ts';
 import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
+
+// Every thread that runs scenarios in Node loads this module.
+setUpstreamFactory(createUpstreamInstance);
 
 export interface LoadedScenario {
   readonly scenario: CompleteScenario;

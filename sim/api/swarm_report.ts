@@ -108,10 +108,10 @@ function perMinute({ results, elapsedMs }: ResultsFile): number {
 
 /** Returns the command that reproduces a run. */
 function commandFor(
-  { scenario, seed, members, clients, durationMs, bugs }: SwarmResult,
+  { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
   sources: CampaignResults['sources'],
 ): string {
-  const options = { members, clients, durationMs, bugs };
+  const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
   const path = sources[scenario]?.path;
   return reproduceCommand({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
 }

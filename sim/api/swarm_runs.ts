@@ -155,6 +155,7 @@ export interface RunSettings {
   readonly clients?: number;
   readonly durationMs?: number;
   readonly bugs: readonly string[];
+  readonly etcd?: string;
 }
 
 export interface WorkerSettings extends RunSettings {
@@ -200,6 +201,7 @@ export function optionsFor(run: SwarmRun, scenario: CompleteScenario, settings: 
     clients: request.clients ?? scenario.clients,
     durationMs: request.durationMs ?? scenario.durationMs,
     bugs: request.bugs ?? [],
+    ...(request.etcd !== undefined && { etcd: request.etcd }),
   };
 }
 

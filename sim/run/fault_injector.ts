@@ -51,6 +51,11 @@ export interface FaultHooks<Verbs = unknown> {
    * @internal
    */
   readonly boundaryKinds?: readonly string[];
+  /**
+   * Whether to refuse a fault, whichever service it belongs to (default: never). The service should report why.
+   * @internal
+   */
+  vetoes?(action: AnyAction): boolean;
   /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
   verbs?(nemesis: Nemesis): Verbs;
 }
@@ -227,6 +232,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const rules =
       owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFaultType);
     const context = owner === undefined ? this : owner.hooks.faultContext;
+    if (this.services.some(({ hooks }) => hooks.vetoes?.(action) === true)) return false;
     if (rules.permits?.(context, action) === false) return false;
     const harm = rules.harms?.(context, action) ?? null;
     if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;

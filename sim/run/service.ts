@@ -95,6 +95,8 @@ export interface RunParameters {
   readonly bugs?: readonly string[];
   /** Knob settings to use instead of drawing them. */
   readonly knobs?: Knobs;
+  /** The version of upstream etcd to run instead of the scenario's etcd. See `EtcdOptions.version`. */
+  readonly etcd?: string;
   /** The disks that the first machines start on. */
   readonly imported?: readonly DiskImage[];
   /** The part of the workload that a shrunk run keeps. */
@@ -188,7 +190,7 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
    * What a replay needs in order to get the same instance, such as the knobs that it drew.
    * @internal
    */
-  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported'>;
+  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported' | 'etcd'>;
 
   /** Boot phase: the next service boots once this returns true (default: once all members have started). */
   isReady?(): boolean;
@@ -245,6 +247,7 @@ export const instanceSchema: z.ZodType = z
   .strictObject({
     invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
     hasTypedMessages: z.boolean(),
+    vetoes: syncFunction,
     exempt: z.boolean(),
     state: z.unknown(),
     appendOnly: z.array(z.string()),

@@ -83,6 +83,8 @@ export interface SwarmResult {
   readonly clients: number;
   readonly durationMs: number;
   readonly bugs: readonly string[];
+  /** See `RunOptions.etcd`. */
+  readonly etcd?: string;
   readonly passed: boolean;
   /** The trace's digest, or null if the run did not finish. */
   readonly digest: string | null;
@@ -173,8 +175,8 @@ export function brokenResult(
   };
 }
 
-function sizesOf({ members, clients, durationMs, bugs }: RunOptions) {
-  return { members, clients, durationMs, bugs: [...bugs] };
+function sizesOf({ members, clients, durationMs, bugs, etcd }: RunOptions) {
+  return { members, clients, durationMs, bugs: [...bugs], ...(etcd !== undefined && { etcd }) };
 }
 
 function faultsOf({ faultSchedule }: RunInfo): Record<string, number> {
@@ -385,8 +387,8 @@ export function runKey(result: Pick<SwarmResult, 'scenario' | 'seed' | 'canary'>
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
 function wholeKey(result: SwarmResult): string {
-  const { members, clients, durationMs, bugs } = result;
-  return [runKey(result), members, clients, durationMs, ...bugs].join(' ');
+  const { members, clients, durationMs, bugs, etcd = [] } = result;
+  return [runKey(result), members, clients, durationMs, bugs, etcd].flat().join(' ');
 }
 
 /** Orders results. A swarm's seeds are numeric. */

@@ -22,6 +22,8 @@ export interface SessionLine {
   readonly clients?: number;
   readonly durationMs?: number;
   readonly bugs: readonly string[];
+  /** See `RunOptions.etcd`. */
+  readonly etcd?: string;
   /** The files of scenarios that are not built in, by scenario name. */
   readonly sources: Readonly<Record<string, SessionSource>>;
   /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
@@ -69,6 +71,7 @@ const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
   bugs: strings,
+  etcd: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string(), crc32c: z.string() })),
   goalRuns: count,
   jobs: count,
@@ -84,6 +87,7 @@ const runSchema = z.object({
   canary: z.boolean(),
   ...sizes.shape,
   bugs: strings,
+  etcd: z.string().optional(),
   passed: z.boolean(),
   digest: z.string().nullable(),
   virtualNs: count,

@@ -83,6 +83,8 @@ export interface RunOptions {
    */
   readonly knobs?: Knobs;
   readonly bugs: readonly string[];
+  /** The release or checkout of upstream etcd that `--etcd` chose. Absent without that flag. */
+  readonly etcd?: string;
   /**
    * The real etcd data directories that were loaded onto the first members' disks before the run. A replay
    * needs the same directories.

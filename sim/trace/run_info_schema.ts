@@ -168,6 +168,7 @@ const runInfo = z.object({
     inputPath: z.optional(arrayOf(count)),
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
+    etcd: name.optional(),
     imported: z.optional(
       arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),
     ),

@@ -63,9 +63,10 @@ export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 
 export interface CheckResult extends Property {
   /**
    * The result of the check. `not guaranteed` means that the property does not hold, but the system does not
-   * guarantee it under the run's faults.
+   * guarantee it under the run's faults. `not applicable` means that it cannot be checked on this implementation
+   * of the system, and `detail` has the reason.
    */
-  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised';
+  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised' | 'not applicable';
   /** How much was checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }

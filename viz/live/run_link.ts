@@ -47,6 +47,8 @@ export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly s
     return t`This run uses a scenario file (${options.source.file}) that the viewer does not have. Use \`detcd fork\` to change it.`;
   if (options.imported !== undefined)
     return t`This run started on imported directories that the viewer does not have. Use \`detcd fork\` to change it.`;
+  if (options.etcd !== undefined)
+    return t`This run is of upstream etcd, which the viewer cannot run. Use \`detcd fork\` to change it.`;
   if (!known.includes(scenario)) return t`This build of the viewer has no scenario "${scenario}".`;
   return null;
 }

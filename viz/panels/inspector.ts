@@ -191,6 +191,7 @@ const statusMarks = {
   unknown: '?',
   'not guaranteed': '\u2013',
   'not exercised': '\u25cb',
+  'not applicable': '\u25cb',
 } as const;
 
 /** The names that the CLI uses for a check's status. */
@@ -200,6 +201,7 @@ const statusLabels: Readonly<Record<CheckResult['status'], string>> = {
   unknown: translatable('inconclusive'),
   'not guaranteed': translatable('not guaranteed'),
   'not exercised': translatable('not exercised'),
+  'not applicable': translatable('not applicable'),
 };
 
 function checkItem(check: CheckResult): HTMLElement {

@@ -203,6 +203,7 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
 interface PendingCall {
   readonly operation: number;
   readonly invokeEvent: number;
+  readonly deadlineNs: number;
   /**
    * The call's history record, which is completed when the call returns. Null if no checker covers this kind
    * of request.
@@ -301,9 +302,9 @@ export class CallRecorder implements ClientObserver {
     return undefined;
   }
 
-  /** Returns a call's id in the history and the trace event of its invocation. */
-  invocationOf(call: CallId): { readonly operation: number; readonly invokeEvent: number } {
-    return this.open.get(call) ?? { operation: 0, invokeEvent: -1 };
+  /** Returns a call's id in the history, the trace event of its invocation, and when it times out. */
+  invocationOf(call: CallId): Pick<PendingCall, 'operation' | 'invokeEvent' | 'deadlineNs'> {
+    return this.open.get(call) ?? { operation: 0, invokeEvent: -1, deadlineNs: 0 };
   }
 
   // --- Recording calls
@@ -327,6 +328,7 @@ export class CallRecorder implements ClientObserver {
     this.open.set(id, {
       operation: start.id,
       invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText),
+      deadlineNs: start.callNs + timeoutNs,
       record: this.record(start, request, isText),
       by,
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,

@@ -54,8 +54,8 @@ import {
 } from './call_history.ts';
 import { simulatorToken } from './process.ts';
 import type { CallResult, WorkloadClient } from './scenario.ts';
-import type { StreamEnvelope } from './streams.ts';
-import type { ResponseEnvelope, Transport } from './transport.ts';
+import type { StreamEnvelope, WatchTransport } from './streams.ts';
+import type { RequestEnvelope, ResponseEnvelope } from './transport.ts';
 import { Ev, type World } from './world.ts';
 
 /** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
@@ -81,6 +81,16 @@ const adminKinds: ReadonlySet<string> = new Set([
 /** The call number of a v2 request whose response is ignored. */
 const ignoredCall = 0;
 
+/**
+ * Carries a client's requests and watch streams. It passes what comes back to the actor's `response` and
+ * `frame`, each time in an event of its own.
+ */
+export interface ClientTransport {
+  /** The client stops waiting for the response at `deadlineNs`. */
+  sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void;
+  readonly watches: Pick<WatchTransport, 'open' | 'toMember' | 'clientDown'>;
+}
+
 interface ClientProcess {
   readonly client: Client;
   readonly recorder: CallRecorder;
@@ -102,7 +112,7 @@ export class ClientActor implements ClientPorts {
   over = false;
 
   private readonly world: World;
-  private readonly transport: Transport;
+  private readonly transport: ClientTransport;
   private readonly history: CallHistory;
   private readonly options: ClientOptions;
   private process: ClientProcess;
@@ -174,7 +184,7 @@ export class ClientActor implements ClientPorts {
 
   constructor(
     world: World,
-    transport: Transport,
+    transport: ClientTransport,
     number: number,
     members: readonly NodeId[],
     history: CallHistory,
@@ -420,7 +430,7 @@ export class ClientActor implements ClientPorts {
     token: ByteString | undefined,
     call: CallId,
   ): void {
-    const { operation, invokeEvent } = this.process.recorder.invocationOf(call);
+    const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
     this.process.recorder.onSent(call, attempt);
     if (request.kind === 'lease_keep_alive') {
@@ -428,7 +438,8 @@ export class ClientActor implements ClientPorts {
       this.nextRenewals.delete(request.lease_keep_alive.ID);
     }
     const signed = token ?? this.ownToken;
-    this.transport.sendRequest(invokeEvent, to, { client, call: attempt, operation, request, token: signed });
+    const envelope = { client, call: attempt, operation, request, token: signed };
+    this.transport.sendRequest(invokeEvent, to, envelope, deadlineNs);
   }
 
   /**

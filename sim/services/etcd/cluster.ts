@@ -1,13 +1,8 @@
-/** The members and clients of a cluster, and the routing of their events. */
-import { nodeId } from '../../../core/base/ids.ts';
+/** A cluster of detcd's own etcd, and the routing of its events. */
 import type { FaultInjector } from '../../run/fault_injector.ts';
 import type { Endpoint, World as SharedWorld } from '../../run/world.ts';
-import type { VirtualDisk } from '../../world/disk/disk.ts';
-import { loadImage } from '../../world/disk/image.ts';
-import { CallHistory } from './call_history.ts';
-import { ClientActor } from './client_actor.ts';
+import { BaseCluster } from './base_cluster.ts';
 import { ClusterFaultContext } from './cluster_fault_context.ts';
-import { invariantGuarantees, type InvariantViolation, latentInvariants } from './invariants.ts';
 import { memberConfigs, MemberProcess } from './process.ts';
 import type { PeerResponseEnvelope, PeerCallEnvelope, StreamEnvelope } from './streams.ts';
 import {
@@ -20,23 +15,8 @@ import {
 import { Ev, World, type WorldOptions } from './world.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
-/** An invariant violation with the trace event that marks it. */
-export interface TracedViolation extends InvariantViolation {
-  readonly atNs: number;
-  readonly event: number;
-}
-
-export class Cluster implements Endpoint {
-  readonly injector: FaultInjector;
-  readonly world: World;
-  readonly processes: readonly MemberProcess[];
-  readonly clients: readonly ClientActor[];
+export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   readonly faultContext: ClusterFaultContext;
-  readonly history: CallHistory;
-  readonly violations: TracedViolation[] = [];
-  /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
-  readonly expected: TracedViolation[] = [];
-  private violationsSeen = 0;
   /** The liveness checker. Its `check` is called after the first event at or after `nextNs`. */
   liveness: { readonly nextNs: number; check(nowNs: number): void } = {
     nextNs: Infinity,
@@ -45,69 +25,30 @@ export class Cluster implements Endpoint {
   private readonly transport: Transport;
 
   constructor(shared: SharedWorld, injector: FaultInjector, options: WorldOptions) {
-    this.injector = injector;
-    this.world = new World(shared, options);
-    this.transport = new Transport(this.world);
-    const ids = Array.from({ length: this.world.machines }, (_, i) => nodeId(i + 1));
-    this.processes = memberConfigs(options).map(
-      (config) => new MemberProcess(this.world, this.transport, config),
-    );
-    for (const [position, directory] of (options.imported ?? []).entries()) {
-      loadImage(this.process(position + 1).disk, directory);
-    }
-    // Operation 0 stands for requests that belong to no client.
-    shared.nextOperationId();
-    this.history = new CallHistory(options.clients, () => shared.nextOperationId());
-    this.clients = Array.from(
-      { length: options.clients },
-      (_, i) => new ClientActor(this.world, this.transport, i + 1, ids, this.history),
-    );
-    this.faultContext = new ClusterFaultContext(this.world, this.transport, this.processes, this.clients);
-    const { invariants, v2, v2Watches } = this.world;
-    v2.sender = (member, call, request) => this.processes[member - 1]?.v2Request(call, request) ?? false;
-    v2Watches.opener = (member, request) => this.processes[member - 1]?.v2Watch(request) ?? null;
-    invariants.expects = (violation) => this.faultContext.copies.expects(violation);
-    this.world.onInternalRequest = (member, request) =>
-      this.history.addInternalRequest(`n${member}`, request, this.world.scheduler.nowNs);
-    invariants.logs.forgives = (member) => this.faultContext.copies.forgives(member);
-    for (const endpoint of [...ids, ...this.clients.map((client) => client.endpoint)])
-      shared.routes[endpoint] = this;
+    const world = new World(shared, options);
+    const transport = new Transport(world);
+    const processes = memberConfigs(options).map((config) => new MemberProcess(world, transport, config));
+    super(world, injector, processes, transport);
+    this.transport = transport;
+    this.faultContext = new ClusterFaultContext(world, transport, processes, this.clients, this.copies);
+    const { v2, v2Watches } = world;
+    v2.sender = (member, call, request) => processes[member - 1]?.v2Request(call, request) ?? false;
+    v2Watches.opener = (member, request) => processes[member - 1]?.v2Watch(request) ?? null;
+    for (const { number } of processes) shared.routes[number] = this;
+    for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
     shared.observe(() => this.check());
   }
 
-  // --- Running the simulation and routing its events
-
-  /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
-  run(untilNs: number, stop: (() => boolean) | null = null): void {
-    this.world.shared.run(untilNs, stop);
+  sendRead(via: number, key: string): number {
+    return this.faultContext.sendRead(via, key);
   }
+
+  // --- Checking and routing events
 
   private check(): void {
     const { nowNs } = this.world.scheduler;
     if (nowNs >= this.liveness.nextNs) this.liveness.check(nowNs);
-    const { violations, expected } = this.world.invariants;
-    if (violations.length + expected.length > this.violationsSeen) this.traceViolations();
-  }
-
-  /** Adds new violations to the trace, with the current time. */
-  traceViolations(): void {
-    const { invariants, trace } = this.world;
-    // Treat the most recent trace event as the cause of the new violations.
-    const cause = trace.length - 1;
-    for (const violation of invariants.violations.slice(this.violations.length)) {
-      const event = this.world.shared.addEvent(
-        'violation',
-        invariantGuarantees[violation.invariant].id,
-        cause,
-      );
-      this.violations.push({ ...violation, atNs: trace.nowNs, event });
-      if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
-    }
-    for (const violation of invariants.expected.slice(this.expected.length)) {
-      const event = this.world.shared.addEvent('note', invariantGuarantees[violation.invariant].id, cause);
-      this.expected.push({ ...violation, atNs: trace.nowNs, event });
-    }
-    this.violationsSeen = invariants.violations.length + invariants.expected.length;
+    if (this.hasNewViolations) this.traceViolations();
   }
 
   onEvent(kind: number, a: number, b: number, payload: unknown, target: number): void {
@@ -144,7 +85,7 @@ export class Cluster implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      if (!this.faultContext.copies.postponesStart(target, b)) this.process(target).boot(b);
+      if (!this.copies.postponesStart(target, b)) this.process(target).boot(b);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerResponse)
@@ -152,14 +93,6 @@ export class Cluster implements Endpoint {
     else if (kind === Ev.stream) this.deliverFrame(target, payload as StreamEnvelope);
     else if (kind === Ev.corrupted) this.transport.corruption.arrive(target, a, b, payload as DamagedFrame);
     else if (kind === Ev.snapshotSent) this.process(target).snapshotSent(a, b, payload as boolean);
-  }
-
-  private process(member: number): MemberProcess {
-    return this.processes[member - 1] as MemberProcess;
-  }
-
-  private client(endpoint: number): ClientActor {
-    return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
   }
 
   /**
@@ -242,14 +175,6 @@ export class Cluster implements Endpoint {
   // --- Checks at the end of a run
 
   /**
-   * Returns the keys that the history's single-key requests name, sorted. Keys that are not valid UTF-8 are
-   * left out.
-   */
-  keysUsed(): string[] {
-    return this.history.keys();
-  }
-
-  /**
    * Checks that the members have converged: all are running and have applied the same entries with the same
    * result. Returns null if so, and otherwise a description of the difference. The members in `excused` may
    * be down.
@@ -289,58 +214,4 @@ export class Cluster implements Endpoint {
     return null;
   }
 
-  // --- the state of the members
-
-  disk(member: number): VirtualDisk {
-    return this.process(member).disk;
-  }
-
-  get members(): readonly number[] {
-    const { members } = this.world.roster;
-    const machines = this.processes.length;
-    // A client can add a member at an address that has no machine.
-    return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
-  }
-
-  get spares(): readonly number[] {
-    return this.processes
-      .filter(({ incarnation, number }) => incarnation === 0 && !this.members.includes(number))
-      .map(({ number }) => number);
-  }
-
-  isLearner(member: number): boolean {
-    return this.world.roster.learners.includes(member);
-  }
-
-  endpointOfClient(client: number): number {
-    return this.world.shared.endpointOfClient(client);
-  }
-
-  leader(): number {
-    let leader = 0;
-    let term = 0;
-    for (const { member, paused, number } of this.processes) {
-      if (member === null || paused || member.role !== 'leader' || member.term <= term) continue;
-      leader = number;
-      term = member.term;
-    }
-    return leader;
-  }
-
-  believesItLeads(member: number): boolean {
-    return this.process(member).member?.role === 'leader';
-  }
-
-  isUp(member: number): boolean {
-    const process = this.process(member);
-    return process.isUp || process.booting;
-  }
-
-  isPaused(member: number): boolean {
-    return this.process(member).paused;
-  }
-
-  commitIndex(member: number): number {
-    return member === 0 ? 0 : (this.process(member).member?.commitIndex ?? 0);
-  }
 }

@@ -11,7 +11,7 @@ import type { Operation } from '../../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../checkers/linearizability/keys.ts';
 import { etcdHistoryOf, registersOf } from './call_history.ts';
-import type { Cluster } from './cluster.ts';
+import type { BaseCluster } from './base_cluster.ts';
 import { msg } from '../../base/message.ts';
 import type { CheckResult, Violation } from '../../trace/violation.ts';
 
@@ -39,7 +39,7 @@ export interface HistoryCheckResult extends CheckFindings {
  * Checks the cluster's history. `safetyLostNs` is when disk damage voided Raft's safety guarantees, or -1 if
  * it never did.
  */
-export function checkClusterHistory(cluster: Cluster, safetyLostNs: number): HistoryCheckResult {
+export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number): HistoryCheckResult {
   const registers = registersOf(cluster.history);
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
   const { linearizations } = keys;
@@ -65,7 +65,7 @@ export function checkClusterHistory(cluster: Cluster, safetyLostNs: number): His
  * are already checked per key. It is also skipped with imported data, because the store's initial state is
  * then unknown.
  */
-function isMoreThanKeys({ history, world }: Cluster): boolean {
+function isMoreThanKeys({ history, world }: BaseCluster): boolean {
   return history.isMoreThanKeys && world.options.imported === undefined;
 }
 

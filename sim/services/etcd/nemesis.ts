@@ -9,7 +9,8 @@ import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClusterRequest } from './faults/context.ts';
 import { type EtcdFaultMethods, etcdFaults } from './faults/index.ts';
 import type { FaultHooks } from '../../run/fault_injector.ts';
-import type { Cluster } from './cluster.ts';
+import type { BaseCluster } from './base_cluster.ts';
+import { machineAt } from './machine.ts';
 import { memberBoundaryKinds } from './world.ts';
 
 /**
@@ -52,10 +53,10 @@ const aSite = z.enum(failpointSites);
 const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
 
 /** Connects a cluster to the fault injector. */
-export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
+export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdVerbs> {
   return {
     faultContext: cluster.faultContext,
-    diskPolicy: cluster.faultContext.copies,
+    diskPolicy: cluster.copies,
     groupView: cluster,
     hasTypedMessages: true,
     boundaryKinds: memberBoundaryKinds,
@@ -63,9 +64,9 @@ export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
   };
 }
 
-function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
+function createVerbs(cluster: BaseCluster, nemesis: Nemesis): EtcdVerbs {
   const { random } = nemesis;
-  const processOf = (member: MachineRef) => cluster.faultContext.machine(nemesis.machine(member));
+  const processOf = (member: MachineRef) => machineAt(cluster.world, cluster.processes, nemesis.machine(member));
   const verbs: EtcdVerbs = {
     ...faultVerbs,
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer

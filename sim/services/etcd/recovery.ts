@@ -7,22 +7,13 @@
  * 3. All members must converge to the same state.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { Member } from '../../../core/server/member.ts';
-import { firstKeyOf, inRange, startRevisionOf } from './checkers/history/etcd_history.ts';
+import { startRevisionOf } from './checkers/history/etcd_history.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import { finalKey } from '../../run/partial_workload.ts';
 import type { Script } from '../../world/script.ts';
 import type { RecordedWatch } from './call_history.ts';
-import type { Cluster } from './cluster.ts';
-import { unreadableIn } from './ordering_invariants.ts';
-import {
-  brokenTimeoutMs,
-  clientTimeoutMs,
-  convergenceTimeoutMs,
-  livenessTimeoutMs,
-  unguaranteedTimeoutMs,
-} from './limits.ts';
-import { explainNoProgress } from './liveness.ts';
+import type { BaseCluster } from './base_cluster.ts';
+import { brokenTimeoutMs, clientTimeoutMs, livenessTimeoutMs } from './limits.ts';
 import type { WorkloadClient } from './scenario.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
@@ -40,6 +31,14 @@ export interface RecoveryResult {
   readonly lost: readonly number[];
 }
 
+/** The steps of the recovery phase that depend on the implementation of etcd. */
+export interface RecoveryChecks {
+  /** Waits for the members to converge. Returns null if they do, and otherwise the difference. */
+  awaitConvergence(): StructuredMessage | null;
+  /** Describes what each member is waiting for, one line each. */
+  explainNoProgress(): StructuredMessage[];
+}
+
 /** How often `probeWithReads` sends each member a read. */
 const readEveryMs = 500;
 
@@ -55,11 +54,13 @@ export class Recovery {
   result: RecoveryResult | null = null;
   /** Whether the workload sent any request. The reads of the recovery phase do not count. */
   hasRequested = false;
-  private readonly cluster: Cluster;
-  private quorumStall: ProgressResult | null = null;
+  private readonly cluster: BaseCluster;
+  private readonly checks: RecoveryChecks;
+  private quorumStall: Stall | null = null;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: BaseCluster, checks: RecoveryChecks) {
     this.cluster = cluster;
+    this.checks = checks;
   }
 
   checkQuorumAlone(workloadContinues: boolean): void {
@@ -71,7 +72,11 @@ export class Recovery {
     // etcd is the only service and has its own clients, so that the partition cannot affect other programs.
     const { sizes } = world.shared;
     if (violations.length === 0 && world.machines === sizes.machines && clients.length === sizes.clients)
-      this.quorumStall = quorumAlone(cluster, workloadContinues || clients.length === 0);
+      this.quorumStall = this.explained(quorumAlone(cluster, workloadContinues || clients.length === 0));
+  }
+
+  private explained(stalled: StructuredMessage | null): Stall | null {
+    return stalled && { stalled, waiting: this.checks.explainNoProgress() };
   }
 
   heal(): void {
@@ -85,35 +90,20 @@ export class Recovery {
   }
 
   finalReads(): void {
-    this.result = finalReads(this.cluster, this.quorumStall);
+    const { cluster, checks } = this;
+    waitForPendingCalls(cluster);
+    const { stalled = null, waiting = [] } = this.quorumStall ?? this.explained(probe(cluster)) ?? {};
+    if (cluster.violations.length > 0) {
+      this.result = { checked: false, stalled: null, waiting, diverged: null, lost: cluster.copies.lostMembers() };
+      return;
+    }
+    const diverged = checks.awaitConvergence();
+    const why = stalled === null && diverged !== null ? checks.explainNoProgress() : waiting;
+    this.result = { checked: true, stalled, waiting: why, diverged, lost: cluster.copies.lostMembers() };
   }
 }
 
-function finalReads(cluster: Cluster, quorumStall: ProgressResult | null): RecoveryResult {
-  waitForPendingCalls(cluster);
-  const { stalled, waiting } = quorumStall ?? probe(cluster);
-  const { copies } = cluster.faultContext;
-  const lost = (): readonly number[] => copies.lostMembers();
-  if (cluster.violations.length > 0) {
-    return {
-      checked: false,
-      stalled: null,
-      waiting,
-      diverged: null,
-      lost: lost(),
-    };
-  }
-  const difference = (): StructuredMessage | null => cluster.disagreement(lost()) ?? laggingWatchers(cluster);
-  whileWatchersCatchUp(cluster, (untilNs) => {
-    if (difference() !== null) cluster.run(untilNs, () => difference() === null);
-  });
-  const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
-  if (diverged === null) auditAll(cluster);
-  const why = stalled === null && diverged !== null ? explainNoProgress(cluster) : waiting;
-  return { checked: true, stalled, waiting: why, diverged, lost: lost() };
-}
-
-function windDown(cluster: Cluster, windDownMs: number): boolean {
+function windDown(cluster: BaseCluster, windDownMs: number): boolean {
   const { clients, world } = cluster;
   for (const client of clients) client.over = true;
   const finished = (): boolean => clients.every((client) => client.finished);
@@ -124,14 +114,14 @@ function windDown(cluster: Cluster, windDownMs: number): boolean {
 }
 
 /** Runs until all pending calls have returned or timed out. */
-export function waitForPendingCalls(cluster: Cluster): void {
+export function waitForPendingCalls(cluster: BaseCluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
   const { nowNs } = cluster.world.scheduler;
   if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
 }
 
-interface ProgressResult {
-  readonly stalled: StructuredMessage | null;
+interface Stall {
+  readonly stalled: StructuredMessage;
   readonly waiting: readonly StructuredMessage[];
 }
 
@@ -140,7 +130,7 @@ interface ProgressResult {
  * read if the workload is still running. Returns the reason if it fails to. Returns null if it succeeds, or
  * if the check does not apply (see `drawQuorum`).
  */
-function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResult | null {
+function quorumAlone(cluster: BaseCluster, workloadContinues: boolean): StructuredMessage | null {
   const quorum = drawQuorum(cluster);
   if (quorum === null) return null;
   heal(cluster, quorum);
@@ -159,8 +149,7 @@ function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResu
   );
   if (workloadContinues) return probeWithReads(cluster, quorum, when);
   waitForPendingCalls(cluster);
-  const progress = probeWithClient(cluster, [], when);
-  return progress.stalled === null ? null : progress;
+  return probeWithClient(cluster, [], when);
 }
 
 /**
@@ -168,24 +157,23 @@ function quorumAlone(cluster: Cluster, workloadContinues: boolean): ProgressResu
  * is not used because it could disturb the running workload.
  */
 function probeWithReads(
-  cluster: Cluster,
+  cluster: BaseCluster,
   quorum: readonly number[],
   when: StructuredMessage,
-): ProgressResult | null {
+): StructuredMessage | null {
   const { admin, scheduler } = cluster.world;
   const calls: number[] = [];
   const succeeded = (): boolean => calls.some((call) => admin.resultOf(call) === 'ok');
   for (let passedMs = 0; passedMs < livenessTimeoutMs; passedMs += readEveryMs) {
-    calls.push(...quorum.map((member) => cluster.faultContext.sendRead(member, finalKey)));
+    calls.push(...quorum.map((member) => cluster.sendRead(member, finalKey)));
     cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, succeeded);
     if (succeeded()) return null;
   }
-  const stalled = msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
+  return msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
     within,
     when,
     leadership: describeLeadership(cluster),
   });
-  return { stalled, waiting: explainNoProgress(cluster) };
 }
 
 /**
@@ -193,12 +181,12 @@ function probeWithReads(
  * fault-free run gets no extra events.
  */
 function heal(
-  cluster: Cluster,
+  cluster: BaseCluster,
   only: readonly number[] = cluster.processes.map(({ number }) => number),
 ): void {
-  const { injector, faultContext } = cluster;
+  const { injector } = cluster;
   injector.restore();
-  for (const members of faultContext.copies.swappedPairs()) {
+  for (const members of cluster.copies.swappedPairs()) {
     if (!members.every((member) => only.includes(member))) continue;
     for (const member of members) if (cluster.disk(member).hasUnsynced()) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'diskSwap', members });
@@ -211,7 +199,7 @@ function heal(
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
     if (cluster.processes[member - 1]?.member?.isStopping === true) stopping.push(member);
     // A wiped member must not rejoin under its old id (etcd: "already been bootstrapped").
-    if (cluster.isUp(member) || faultContext.copies.isWiped(member)) continue;
+    if (cluster.isUp(member) || cluster.copies.isWiped(member)) continue;
     // Do not start a machine that was removed or never added.
     if (!cluster.members.includes(member)) continue;
     // After a failed sync, the page cache may hold data that the disk does not. Cut the power first, so that
@@ -223,7 +211,7 @@ function heal(
 }
 
 /** Waits for members that are stopping gracefully, then restarts them. */
-function startWhenStopped(cluster: Cluster, members: readonly number[]): void {
+function startWhenStopped(cluster: BaseCluster, members: readonly number[]): void {
   const stopped = (): boolean => members.every((member) => !cluster.isUp(member));
   if (!stopped()) cluster.run(cluster.world.scheduler.nowNs + stopTimeoutMs * nsPerMs, stopped);
   for (const member of members) {
@@ -231,44 +219,43 @@ function startWhenStopped(cluster: Cluster, members: readonly number[]): void {
   }
 }
 
-function powerOff(cluster: Cluster, member: number): void {
+function powerOff(cluster: BaseCluster, member: number): void {
   cluster.injector.applyUnrecorded({ kind: 'crash', member, mode: 'drop' });
 }
 
-function probe(cluster: Cluster): ProgressResult {
+function probe(cluster: BaseCluster): StructuredMessage | null {
   const when = msg('progress/after-healing', 'after healing');
   if (cluster.clients.length > 0) return probeWithClient(cluster, cluster.keysUsed(), when);
-  return probeWithReads(cluster, cluster.members, when) ?? { stalled: null, waiting: [] };
+  return probeWithReads(cluster, cluster.members, when);
 }
 
 /** Checks that a client can complete a write and read these keys. */
-function probeWithClient(cluster: Cluster, keys: readonly string[], when: StructuredMessage): ProgressResult {
+function probeWithClient(cluster: BaseCluster, keys: readonly string[], when: StructuredMessage): StructuredMessage | null {
   const [client] = cluster.clients;
-  if (client === undefined) return { stalled: msg('progress/no-client', 'there is no client'), waiting: [] };
+  if (client === undefined) return msg('progress/no-client', 'there is no client');
   const { scheduler } = cluster.world;
   // Use at least the default client timeout. Some knob values are shorter than a write takes on slow links.
   client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.violations.length > 0 ? brokenTimeoutMs : livenessTimeoutMs;
   cluster.run(scheduler.nowNs + timeoutMs * nsPerMs, () => client.finished);
-  if (client.finished) return { stalled: null, waiting: [] };
+  if (client.finished) return null;
   client.stop();
   const what =
     keys.length === 0
       ? msg('progress/write', 'write')
       : msg('progress/write-and-read', 'write and read every key');
-  const stalled = msg('progress/no-write', 'no client could {action} {within} {when}; {leadership}', {
+  return msg('progress/no-write', 'no client could {action} {within} {when}; {leadership}', {
     action: what,
     within,
     when,
     leadership: describeLeadership(cluster),
   });
-  return { stalled, waiting: explainNoProgress(cluster) };
 }
 
 const within = msg('progress/within', 'within {seconds} s', { seconds: livenessTimeoutMs / 1000 });
 
-function describeLeadership(cluster: Cluster): StructuredMessage {
+function describeLeadership(cluster: BaseCluster): StructuredMessage {
   const leader = cluster.leader();
   return leader === 0
     ? msg('progress/no-leader', 'there is no leader')
@@ -303,13 +290,13 @@ function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
  * - Too few copies of the log are intact.
  * - The membership may have changed. An uncommitted change in some log could require a larger quorum.
  */
-export function drawQuorum(cluster: Cluster): readonly number[] | null {
-  const { world, injector, faultContext } = cluster;
+export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
+  const { world, injector } = cluster;
   const { voters } = world.roster;
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
-  const { atlas } = faultContext.copies;
-  const whole = voters.filter((voter) => atlas.harmAt(voter) === null && !faultContext.copies.isWiped(voter));
+  const { atlas } = cluster.copies;
+  const whole = voters.filter((voter) => atlas.harmAt(voter) === null && !cluster.copies.isWiped(voter));
   if (atlas.exceeded || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);
@@ -319,7 +306,7 @@ export function drawQuorum(cluster: Cluster): readonly number[] | null {
  * Whether all members are running, none is paused or has a stalled disk, and no link is partitioned or
  * holding messages.
  */
-function isHealthy({ world, processes, members }: Cluster): boolean {
+function isHealthy({ world, processes, members }: BaseCluster): boolean {
   if (world.network.disturbed().length > 0) return false;
   return processes.every(
     ({ number, member, paused, disk }) =>
@@ -332,142 +319,24 @@ function changesMembers(fault: ScheduledFault): boolean {
   return fault.kind === 'admin' && fault.request !== 'moveLeader';
 }
 
-interface RunningMember {
-  readonly number: number;
-  readonly member: Member;
+/** Returns the revision up to which a watch has received all its events, or null if it was never created. */
+export function receivedRevision({ request, responses }: RecordedWatch): number | null {
+  const created = responses[0]?.response;
+  if (created === undefined) return null;
+  const start = startRevisionOf(request);
+  return responses
+    .slice(1)
+    .reduce(
+      (most, { response: { events, header } }) => Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision),
+      start === 0 ? created.header.revision : start - 1,
+    );
 }
 
-function runningMembers({ processes, members }: Cluster): RunningMember[] {
-  return processes.flatMap(({ number, member }) =>
-    member === null || !members.includes(number) ? [] : [{ number, member }],
-  );
-}
-
-function auditAll(cluster: Cluster): void {
-  const { audit } = cluster.world.invariants;
-  for (const { member, disk, config, tokenHolders } of cluster.processes) {
-    if (member === null || disk.faultsHit > 0 || !cluster.members.includes(config.id)) continue;
-    audit.checkAll(member, config, tokenHolders);
-    audit.checkLog(config.id, disk);
-  }
-  cluster.traceViolations();
-}
-
-/**
- * Returns null if every watcher on every member has caught up (etcd: Watch API, reliable). Otherwise names
- * the member whose watchers lag.
- */
-export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
-  for (const { number, member } of runningMembers(cluster)) {
-    const watches = member.state?.watches;
-    const count = watches === undefined ? 0 : watches.unsyncedCount + watches.victimCount;
-    if (count > 0)
-      return msg(
-        'convergence/lagging-watchers',
-        '{watchers} of {member} did not catch up to the latest revision',
-        {
-          member: `n${number}`,
-          watchers:
-            count === 1
-              ? msg('convergence/one-watcher', 'a watcher')
-              : msg('convergence/watchers', '{count} watchers', { count }),
-        },
-      );
-  }
-  return null;
-}
-
-/**
- * Calls `wait` with a deadline one convergence timeout away, and repeats that as long as lagging watchers
- * keep making progress. With some knob values, watchers catch up by only one revision per second.
- */
-function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
-  if (cluster.faultContext.copies.safetyLostNs >= 0)
-    return wait(cluster.world.scheduler.nowNs + unguaranteedTimeoutMs * nsPerMs);
-  for (let before = Infinity; ;) {
-    wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);
-    let behind = 0;
-    for (const { member } of runningMembers(cluster)) {
-      for (const { state, minRevision } of member.state?.watches.watchers() ?? [])
-        if (state !== 'synced') behind += Math.max(1, (member.store?.currentRevision ?? 0) + 2 - minRevision);
-    }
-    if (behind === 0 || behind >= before) return;
-    before = behind;
-  }
-}
-
-/** How often to poll whether all watches have received their events. */
-const watchPollMs = 100;
-
-/**
- * Waits for every open watch to receive the last change in its range (etcd: Watch API, reliable). Returns
- * null if all do so in time. Otherwise returns a message that names a watch that did not.
- */
-function silentWatch(cluster: Cluster): StructuredMessage | null {
-  const { scheduler } = cluster.world;
-  const silent = (): RecordedWatch | undefined =>
-    cluster.clients
-      .flatMap(({ openWatches }) => openWatches)
-      .find((watch) => missingRevision(cluster, watch) > 0);
-  whileWatchersCatchUp(cluster, (untilNs) => {
-    while (scheduler.nowNs < untilNs && silent() !== undefined)
-      cluster.run(scheduler.nowNs + watchPollMs * nsPerMs);
-  });
-  const watch = silent();
-  if (watch === undefined) return null;
+/** Describes a watch that is still waiting for the event of a revision. */
+export function describeSilentWatch(watch: RecordedWatch, revision: number): StructuredMessage {
   return msg('convergence/silent-watch', 'watch {watch} of {client} never received revision {revision}', {
     watch: watch.id,
     client: watch.client ?? null,
-    revision: missingRevision(cluster, watch),
+    revision,
   });
-}
-
-/**
- * Returns the last revision at which the watch should have received an event but did not, or 0 if it has
- * missed none.
- */
-function missingRevision(cluster: Cluster, { request, responses }: RecordedWatch): number {
-  const store = runningMembers(cluster)[0]?.member.store;
-  const created = responses[0]?.response;
-  if (store === null || store === undefined || created === undefined) return 0;
-  const start = startRevisionOf(request);
-  const received = responses.slice(1).reduce(
-    (most, { response: { events, header } }) => {
-      return Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision);
-    },
-    start === 0 ? created.header.revision : start - 1,
-  );
-  const from = firstKeyOf(request);
-  const { range_end, filters = [] } = request;
-  let missing = 0;
-  store.visitChanges(
-    Math.max(received + 1, store.compactRevision, 1),
-    store.currentRevision + 1,
-    (change) => {
-      const isWanted = !filters.includes(change.tombstone ? 'NODELETE' : 'NOPUT');
-      if (isWanted && inRange(change.kv.key, from, range_end)) missing = change.revision.main;
-      return true;
-    },
-  );
-  return missing;
-}
-
-/**
- * Returns null if all members have the same HashKV and no compaction removed readable data. Otherwise
- * describes the problem. Unlike the state digest, which tracks applied entries, this hashes the stored bytes.
- */
-export function differentHashes(cluster: Cluster): StructuredMessage | null {
-  const { invariants } = cluster.world;
-  const { local } = invariants;
-  const known = invariants.violations.length;
-  for (const { number, member } of runningMembers(cluster)) {
-    const { store } = member;
-    if (store === null) continue;
-    const planned = local.plannedRevisions(number).map((revision) => store.hashKv(revision));
-    local.onCompaction(number, true, [...planned, store.hashKv()]);
-    const revision = store.finishedCompactRevision;
-    if (member.state !== null)
-      invariants.ordering.onCompacted(number, revision, unreadableIn(member.state.backend, revision));
-  }
-  return invariants.violations[known]?.description ?? null;
 }

@@ -3,7 +3,7 @@ import { countText } from '../../checkers/history/messages.ts';
 import type { CheckReport } from '../../run/service.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { type CheckResult, createViolation, type Violation } from '../../trace/violation.ts';
-import type { Cluster, TracedViolation } from './cluster.ts';
+import type { BaseCluster, TracedViolation } from './base_cluster.ts';
 import type { RecoveryResult } from './recovery.ts';
 import { invariantGuarantees, type InvariantName, causeInvariants } from './invariants.ts';
 
@@ -11,8 +11,8 @@ import { invariantGuarantees, type InvariantName, causeInvariants } from './inva
  * Reports the results of the cluster's invariant and recovery checks. `end` is the result of the recovery
  * phase, or null if the final reads have not run.
  */
-export function reportProperties(cluster: Cluster, end: RecoveryResult | null): CheckReport {
-  const { atlas, safetyLostNs } = cluster.faultContext.copies;
+export function reportProperties(cluster: BaseCluster, end: RecoveryResult | null): CheckReport {
+  const { atlas, safetyLostNs } = cluster.copies;
   // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
   const exceeded = safetyLostNs >= 0 || atlas.availabilityLost;
   const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
@@ -41,7 +41,7 @@ function timesText(count: number): StructuredMessage {
     : msg('check/times', '{count} times', { count: countText(count) });
 }
 
-function invariantChecks(cluster: Cluster): CheckResult[] {
+function invariantChecks(cluster: BaseCluster): CheckResult[] {
   const { broken, brokenAsExpected, checkCounts } = cluster.world.invariants;
   return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {
     if (checkCounts[key] + broken[key] + brokenAsExpected[key] === 0)

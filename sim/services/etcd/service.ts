@@ -4,34 +4,29 @@
  * nor the Node runtime.
  */
 import * as z from 'zod';
-import { emptyByteString, toText } from '../../../core/base/bytes.ts';
+import { emptyByteString } from '../../../core/base/bytes.ts';
 import { bugIds, isBugId } from '../../../core/bugs.ts';
 import { memberLimits, membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { ClientPool } from '../../run/clients.ts';
-import { finalKey } from '../../run/partial_workload.ts';
 import type { Run } from '../../run/run.ts';
 import type { CompleteScenario } from '../../run/scenario.ts';
-import type { Service, ServiceContext, ServiceInstance } from '../../run/service.ts';
+import type { Service, ServiceContext } from '../../run/service.ts';
 import { World } from '../../run/world.ts';
-import type { Knobs, RunSummary } from '../../trace/run_info.ts';
+import type { Knobs } from '../../trace/run_info.ts';
 import { RandomStream } from '../../world/random.ts';
-import { registersOf } from './call_history.ts';
-import { withPrefix } from './client_actor.ts';
 import { clientRules } from './client_rules.ts';
 import { Cluster } from './cluster.ts';
 import { etcdFaults } from './faults/index.ts';
-import { Recovery, waitForPendingCalls } from './recovery.ts';
-import { checkClusterHistory } from './history_checks.ts';
+import { awaitConvergence } from './convergence.ts';
+import { createInstance, type EtcdInstance, type EtcdState } from './instance.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './knobs.ts';
-import { LivenessChecker } from './liveness.ts';
-import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
-import { reportProperties } from './report.ts';
-import type { MemberSettings, RunFacts, WorkloadClient } from './scenario.ts';
-import { startTriggeredFaults } from './triggered_faults.ts';
-import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
-import { explainViolation } from './explanation.ts';
+import { explainNoProgress, LivenessChecker } from './liveness.ts';
+import type { EtcdVerbs } from './nemesis.ts';
+import type { MemberSettings, WorkloadClient } from './scenario.ts';
+import type { ImportedDirectory, WorldOptions } from './world.ts';
+
+export type { EtcdInstance, EtcdState };
 
 /** Options of `etcd`. A setting that is absent has etcd's default. */
 export interface EtcdOptions extends MemberSettings {
@@ -56,22 +51,17 @@ export interface EtcdOptions extends MemberSettings {
    * seeds choose some overrides at random.
    */
   readonly knobs?: Knobs | 'drawn';
-}
-
-/** The cluster's state, which a scenario's properties read as `services.etcd`. */
-export interface EtcdState {
-  /** Counts of what has happened, for coverage goals. */
-  readonly facts: RunFacts;
   /**
-   * The number of the leader with the highest term among the members that are running and not paused, or 0 if
-   * there is none.
+   * Runs upstream etcd, the Go program, instead of detcd's own (default: detcd's own). It needs Go, and works
+   * only in Node. A version is a release such as `v3.6.18`, one of `3.5`, `3.6` and `3.7` for the release that
+   * detcd is tested with, or the path of a checkout, relative to the working directory. A list gives each member
+   * its own version, and further machines get the last. `--etcd` overrides it.
    */
-  readonly leader: number;
-  /**
-   * Returns the keys with this prefix and their values, read from the running member with the highest applied
-   * index.
-   */
-  readonly keys: (prefix?: string) => Record<string, string>;
+  readonly version?: string | readonly string[];
+  /** Further versions of upstream etcd, which `nemesis.upgrade` can install (default: none). */
+  readonly upgrades?: readonly string[];
+  /** Why the scenario needs detcd's own etcd. With `--etcd`, it is then reported as not applicable. */
+  readonly builtInOnly?: string;
 }
 
 /** An etcd cluster in a scenario. */
@@ -81,9 +71,6 @@ export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerb
   /** @internal */
   create(context: ServiceContext): EtcdInstance;
 }
-
-/** An etcd cluster in one run. */
-export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
 
 /** A scenario whose only service is etcd, like the built-in scenarios. */
 export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
@@ -97,6 +84,8 @@ const limit = z.custom(
   'a whole number from 0',
 );
 
+const aVersion = z.string("a release such as 'v3.6.18', or the path of a checkout").min(1);
+
 const optionsSchema = z
   .strictObject({
     members: wholeNumber(1, membersMax),
@@ -105,6 +94,9 @@ const optionsSchema = z
     sparesTakeOver: z.boolean(),
     triggeredFaults: z.boolean(),
     knobs: z.union([z.literal('drawn'), knobsSchema]),
+    version: z.union([aVersion, z.array(aVersion).min(1)]),
+    upgrades: z.array(aVersion),
+    builtInOnly: z.string(),
     ...Object.fromEntries(
       Object.keys(memberLimits).map((name) => [name, name.endsWith('Ms') ? amount : limit]),
     ),
@@ -139,8 +131,13 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     sparesTakeOver = false,
     triggeredFaults = false,
     knobs = {},
+    version,
+    upgrades,
+    builtInOnly: _,
     ...member
   } = checkInput(optionsSchema, options, 'etcd()');
+  if (upgrades !== undefined && version === undefined)
+    throw new UsageError('etcd(): `upgrades` needs `version`, the release that the members start with.');
   return {
     kind: 'etcd',
     options,
@@ -159,14 +156,15 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     faults: etcdFaults,
     bugs: bugIds,
     clientRules,
-    create({ world, worldSeed, injector, parameters, providesClients, members: { length } }) {
+    create(context) {
+      const { world, worldSeed, injector, parameters, providesClients } = context;
       if (!(world instanceof World))
         throw new UsageError(
           'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
         );
       if (parameters.knobs !== undefined) checkKnobs(parameters.knobs);
-      const cluster = new Cluster(world, injector, {
-        members: length,
+      const worldOptions: WorldOptions = {
+        members: context.members.length,
         clients: providesClients ? world.sizes.clients : 0,
         spares: spares ?? 0,
         sparesTakeOver,
@@ -176,11 +174,35 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
         knobs:
           parameters.knobs ??
           (knobs === 'drawn' ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member) : knobs),
-      });
+      };
+      if ((parameters.etcd ?? version) !== undefined) return createUpstream(context, options, worldOptions);
+      const cluster = new Cluster(world, injector, worldOptions);
       cluster.liveness = new LivenessChecker(cluster);
       return instanceOf(cluster, triggeredFaults);
     },
   };
+}
+
+/** Creates a cluster of upstream etcd for one run. */
+export type UpstreamFactory = (context: ServiceContext, options: EtcdOptions, world: WorldOptions) => EtcdInstance;
+
+let createUpstream: UpstreamFactory = () => {
+  throw new UsageError('upstream etcd runs only in Node, with Go installed: use the `detcd` command.');
+};
+
+/** Makes upstream etcd available. Only code for Node calls it, which keeps the Go runtime out of the viewer. */
+export function setUpstreamFactory(factory: UpstreamFactory): void {
+  createUpstream = factory;
+}
+
+/** Returns why `--etcd` does not apply to a scenario, or null if it does. */
+export function whyNotOnUpstream({ machines }: Pick<CompleteScenario, 'machines'>): string | null {
+  const service = Object.values(machines).find(isEtcdService);
+  if (service === undefined) return 'it has no etcd() among its machines';
+  const { builtInOnly, sparesTakeOver, upgrades } = (service as EtcdService).options;
+  if (builtInOnly !== undefined) return builtInOnly;
+  if (sparesTakeOver === true) return 'it moves an address from one machine to another';
+  return upgrades === undefined ? null : 'it names its own versions';
 }
 
 /** Whether this service was created by `etcd()`. */
@@ -194,7 +216,8 @@ export function withEtcdOptions(scenario: EtcdScenario, options: EtcdOptions): E
 }
 
 /**
- * Returns a run's etcd cluster, for tools that inspect its members. Returns null if the scenario has no etcd.
+ * Returns a run's etcd cluster, for tools that inspect its members. Returns null if the scenario has no etcd,
+ * or runs upstream's.
  */
 export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
   return clusters.get(world) ?? null;
@@ -204,7 +227,7 @@ export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
 export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   const cluster = findCluster(run);
   if (cluster === null)
-    throw new UsageError('this operation needs a scenario that has etcd() among its machines.');
+    throw new UsageError("this operation needs a scenario that has etcd() among its machines, and it cannot inspect upstream etcd.");
   return cluster;
 }
 
@@ -214,107 +237,24 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
 const clusters = new WeakMap<World, Cluster>();
 
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
-  const {
-    world,
-    faultContext: { copies },
-  } = cluster;
-  const { knobs = {}, imported } = world.options;
-  const records = imported?.map(recordOf);
-  const recovery = new Recovery(cluster);
-  clusters.set(world.shared, cluster);
+  clusters.set(cluster.world.shared, cluster);
   return {
-    ...faultHooksOf(cluster),
-    state: stateOf(cluster),
-    clients: clientsOf(cluster, recovery, records === undefined ? '' : clientPrefix(records)),
-    recordedOptions: {
-      ...(Object.keys(knobs).length > 0 && { knobs }),
-      ...(records && { imported: records }),
-    },
+    ...createInstance(cluster, triggeredFaults, {
+      awaitConvergence: () => awaitConvergence(cluster),
+      explainNoProgress: () => explainNoProgress(cluster),
+      readKeys() {
+        const [newest] = cluster.processes
+          .flatMap(({ member }) => member ?? [])
+          .sort((a, b) => b.appliedIndex - a.appliedIndex);
+        return newest?.state?.store.range({ kind: 'span', low: emptyByteString, high: null }).kvs ?? [];
+      },
+    }),
     // The cluster is ready once every member knows the cluster version, which is the first thing that a new
     // leader commits.
     isReady: () =>
       cluster.members.every(
         (number) => typeof cluster.processes[number - 1]?.member?.state?.membership.version === 'string',
       ),
-    startFaults(createNemesis) {
-      if (!triggeredFaults) return;
-      // This label seeds a random stream, so it must not change.
-      startTriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
-        world.shared.startNemesis(script, delayNs),
-      );
-    },
-    beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
-    heal: () => recovery.heal(),
-    finalReads: () => recovery.finalReads(),
-    checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
-    report: () => reportProperties(cluster, recovery.result),
-    explain: (violation) =>
-      explainViolation(
-        world.shared,
-        cluster.processes.map(({ number }) => number),
-        cluster.clients.length > 0,
-        violation,
-      ),
-    damage: () => copies.damageReport(),
-    summarize: (summary) => summarize(cluster, summary),
     shareWith: (further) => cluster.history.shareWith(clusterOf({ world: further }).history),
-  };
-}
-
-function clientsOf(cluster: Cluster, recovery: Recovery, prefix: string): ClientPool<WorkloadClient> {
-  return {
-    start(workload, phase) {
-      if (phase === 'finalReads') waitForPendingCalls(cluster);
-      for (const client of cluster.clients) {
-        // Requests of the setup do not count.
-        client.hasRequested = false;
-        const { workloadClient, number } = client;
-        client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
-      }
-    },
-    finish: (windDownMs) => recovery.windDown(windDownMs),
-    hasRequested: () => recovery.hasRequested,
-    unscriptedOperations: cluster.history.unscripted,
-    history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),
-  };
-}
-
-function stateOf(cluster: Cluster): EtcdState {
-  return {
-    get facts() {
-      return cluster.world.facts.facts();
-    },
-    get leader() {
-      return cluster.leader();
-    },
-    keys(prefix = '') {
-      const [newest] = cluster.processes
-        .flatMap(({ member }) => member ?? [])
-        .sort((a, b) => b.appliedIndex - a.appliedIndex);
-      const kvs = newest?.state?.store.range({ kind: 'span', low: emptyByteString, high: null }).kvs ?? [];
-      const pairs = kvs.map(({ key, value }) => [toText(key), toText(value)] as const);
-      return Object.fromEntries(pairs.filter(([key]) => key.startsWith(prefix)));
-    },
-  };
-}
-
-function summarize({ world: { facts }, processes }: Cluster, summary: RunSummary): RunSummary {
-  const { operations, messages } = summary;
-  const firedFailpoints = processes.flatMap(({ failpoints }) => failpoints.fired);
-  return {
-    ...summary,
-    operations: {
-      ok: operations.ok + facts.operations.ok,
-      fail: operations.fail + facts.operations.fail,
-      unknown: operations.unknown + facts.operations.unknown,
-    },
-    messages: {
-      sent: messages.sent + facts.sentMessages,
-      delivered: messages.delivered + facts.deliveredMessages,
-      dropped: messages.dropped + facts.lostMessages,
-    },
-    elections: summary.elections + facts.elections,
-    revision: Math.max(...processes.map(({ appliedRevision }) => appliedRevision)),
-    ...(firedFailpoints.length > 0 && { firedFailpoints }),
   };
 }

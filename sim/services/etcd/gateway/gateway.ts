@@ -10,7 +10,7 @@ import { sessionOf } from '../../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../../runtimes/node/system_calls.ts';
 import type { Cluster } from '../cluster.ts';
 import type { MemberProcess } from '../process.ts';
-import { clusterOf, type EtcdInstance, type EtcdService } from '../service.ts';
+import { type EtcdInstance, type EtcdService, findCluster } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { GatewayRecorder } from './recorder.ts';
 import { describeCall } from './describe.ts';
@@ -24,9 +24,12 @@ export function withGateway(service: EtcdService): EtcdService {
     ...service,
     create(context) {
       const instance = service.create(context);
+      const cluster = findCluster(context);
+      // Upstream etcd serves the port itself.
+      if (cluster === null) return { ...instance, describeCall };
       return context.world.sizes.machines === context.machines.length && context.providesClients
         ? instance
-        : addGateways(instance, clusterOf(context));
+        : addGateways(instance, cluster);
     },
   };
 }
