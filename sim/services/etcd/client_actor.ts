@@ -83,7 +83,7 @@ const ignoredCall = 0;
 
 /**
  * Carries a client's requests and watch streams. It passes what comes back to the actor's `response` and
- * `frame`, each time in an event of its own.
+ * `frame`, never from within one of these methods.
  */
 export interface ClientTransport {
   /** The client stops waiting for the response at `deadlineNs`. */

@@ -224,6 +224,11 @@ export class LogCopies implements DiskPolicy {
     return this.process(member).disk.faultsHit > (this.episodes.get(member)?.hitsBefore ?? Infinity);
   }
 
+  /** Whether a disk fault has taken effect on the member's disk, and the member has not recovered from it. */
+  isDamaged(member: number): boolean {
+    return this.atlas.harmAt(member) !== null && (this.wasHit(member) || !this.hasOwnDisk(member));
+  }
+
   /** Whether the member may have lost acknowledged entries without being able to detect it. */
   private hasForgotten(member: number): boolean {
     return this.atlas.harmAt(member) === 'forgets' && this.wasHit(member);

@@ -215,7 +215,9 @@ function startWhenStopped(cluster: BaseCluster, members: readonly number[]): voi
   const stopped = (): boolean => members.every((member) => !cluster.isUp(member));
   if (!stopped()) cluster.run(cluster.world.scheduler.nowNs + stopTimeoutMs * nsPerMs, stopped);
   for (const member of members) {
-    if (!cluster.isUp(member)) cluster.injector.applyUnrecorded({ kind: 'restart', member });
+    // An upstream member may take longer. Its machine restarts it once it has exited.
+    if (!cluster.isUp(member) || cluster.processes[member - 1]?.isTerminating === true)
+      cluster.injector.applyUnrecorded({ kind: 'restart', member });
   }
 }
 

@@ -198,8 +198,11 @@ export function setUpstreamFactory(factory: UpstreamFactory): void {
 /** Returns why `--etcd` does not apply to a scenario, or null if it does. */
 export function whyNotOnUpstream({ machines }: Pick<CompleteScenario, 'machines'>): string | null {
   const service = Object.values(machines).find(isEtcdService);
-  if (service === undefined) return 'it has no etcd() among its machines';
-  const { builtInOnly, sparesTakeOver, upgrades } = (service as EtcdService).options;
+  return service === undefined ? 'it has no etcd() among its machines' : whyOptionsNotOnUpstream((service as EtcdService).options);
+}
+
+/** Like `whyNotOnUpstream`, for the options of `etcd()`. */
+export function whyOptionsNotOnUpstream({ builtInOnly, sparesTakeOver, upgrades }: EtcdOptions): string | null {
   if (builtInOnly !== undefined) return builtInOnly;
   if (sparesTakeOver === true) return 'it moves an address from one machine to another';
   return upgrades === undefined ? null : 'it names its own versions';

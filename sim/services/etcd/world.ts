@@ -3,7 +3,8 @@
  * facts. Endpoints are numbered from 1: first the members, then the spares, then the clients. `Ev` lists the
  * kinds of scheduler events.
  */
-import type { ClientResponse } from '../../../core/api/rpcs.ts';
+import type { ErrorResponse } from '../../../core/api/errors.ts';
+import type { SuccessResponse } from '../../../core/api/rpcs.ts';
 import { fromText, toBytes } from '../../../core/base/bytes.ts';
 import { crc32c } from '../../../core/base/crc32c.ts';
 import type { BugSwitches } from '../../../core/bugs.ts';
@@ -319,7 +320,7 @@ export class AdminResults {
     return ++this.count;
   }
 
-  onResponse(call: number, response: ClientResponse): string {
+  onResponse(call: number, response: ErrorResponse | Pick<SuccessResponse, 'kind'>): string {
     const text = response.kind === 'error' ? response.message : 'ok';
     this.results.set(call, text);
     return text;

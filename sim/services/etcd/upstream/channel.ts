@@ -1,0 +1,161 @@
+/**
+ * etcd's API over gRPC, from one machine or client to the members. A channel keeps one connection to each
+ * member, and replaces it once it has failed.
+ */
+import { errorFromMessage, type ErrorResponse, type GrpcCode, grpcCodes } from '../../../../core/api/errors.ts';
+import { type ClientRequest, type ClientResponse, watchRpc } from '../../../../core/api/rpcs.ts';
+import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
+import {
+  decodeResponse,
+  decodeWatchResponse,
+  encodeRequest,
+  encodeWatchRequest,
+  rpcOf,
+} from '../../../../core/api/wire.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
+import { tcpOf } from '../../../run/tcp_bridge.ts';
+import type { World } from '../../../run/world.ts';
+import { TcpSockets } from '../../../world/tcp.ts';
+import type { KeepAlive } from '../../../world/tcp_socket.ts';
+import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
+
+/** The port on which members serve clients. */
+export const clientPort = 2379;
+
+/**
+ * How long a call waits for its connection before it counts as refused. A starting member accepts connections
+ * long before it serves them, and etcd's own client would not pick such a member.
+ */
+const connectTimeoutNs = 1000 * nsPerMs;
+/** An idle watch notices within 4 s that its member has lost power. */
+const keepAlive: KeepAlive = { idleSeconds: 2, intervalSeconds: 1, probes: 2 };
+
+const connectionLost: ErrorResponse = { kind: 'error', code: grpcCodes.UNAVAILABLE, message: 'connection lost' };
+
+/** Options of one call. */
+export interface ChannelCall {
+  /** The auth token, if the caller has one. */
+  readonly token?: string | undefined;
+  /** When the call is cancelled, in true time. Its callback is then never called. */
+  readonly deadlineNs: number;
+  /** The trace event that caused it. */
+  readonly cause: number;
+}
+
+/** The client's side of a watch stream. */
+export interface WatchCall {
+  send(request: WatchRequest): void;
+  /** Accepts `count` more responses. */
+  take(count: number): void;
+  cancel(): void;
+}
+
+/** Receives the events of a watch stream. */
+export interface WatchHandler {
+  onResponse(response: WatchResponse): void;
+  onClosed(): void;
+}
+
+/** The connections of one endpoint. They do not belong to a process, so no fault but the network's hits them. */
+export class Channel {
+  private readonly world: World;
+  private readonly machine: { readonly number: number; cause: number };
+  private readonly sockets: TcpSockets;
+  private readonly connections = new Map<number, GrpcConnection>();
+
+  constructor(world: World, endpoint: number) {
+    const machine = { number: endpoint, cause: -1 };
+    this.world = world;
+    this.machine = machine;
+    this.sockets = new TcpSockets(tcpOf(world), {
+      machine,
+      post: (callback, delayNs, cause) =>
+        world.after(delayNs, () => {
+          machine.cause = cause;
+          callback();
+        }),
+      onEnd: () => undefined,
+      boundary: () => undefined,
+    });
+  }
+
+  /** Sends a request. `respond` gets null if the member has certainly not received it. */
+  request(
+    to: number,
+    request: ClientRequest,
+    { token, deadlineNs, cause }: ChannelCall,
+    respond: (response: ClientResponse | null) => void,
+  ): void {
+    const { kind } = request;
+    const timeoutNs = Math.max(nsPerMs, deadlineNs - this.world.scheduler.nowNs);
+    let response: ClientResponse | null = null;
+    this.machine.cause = cause;
+    const metadata = { 'grpc-timeout': `${Math.ceil(timeoutNs / nsPerMs)}m`, ...(token && { token }) };
+    const [connection, call] = this.createCall(to, rpcOf(kind).grpcPath, metadata, {
+      onMessage: (message) => (response = decodeResponse(kind, message)),
+      onEnd: (end) => respond(end === 'unsent' ? null : (response ?? errorOf(end))),
+    });
+    connection.send(call, encodeRequest(request), true);
+    this.world.after(timeoutNs, () => {
+      if (!connection.isOpen(call)) return;
+      connection.cancel(call);
+      // As with TCP_USER_TIMEOUT, which grpc-go sets. Later calls would otherwise wait for TCP's backoff.
+      if (connection.isRetransmitting) connection.close();
+    });
+  }
+
+  /** Opens a watch stream, which passes on `window` responses before it needs `take`. */
+  watch(to: number, token: string | undefined, window: number, handler: WatchHandler): WatchCall {
+    const [connection, call] = this.createCall(to, watchRpc.grpcPath, token ? { token } : {}, {
+      onMessage: (message) => handler.onResponse(decodeWatchResponse(message)),
+      onEnd: () => handler.onClosed(),
+    });
+    call.credit = window;
+    return {
+      send: (request) => connection.send(call, encodeWatchRequest(request), false),
+      take: (count) => this.world.after(0, () => connection.addCredit(call, count)),
+      cancel: () => connection.cancel(call),
+    };
+  }
+
+  /** Closes all connections, which ends their calls. */
+  close(): void {
+    const connections = [...this.connections.values()];
+    this.connections.clear();
+    for (const connection of connections) connection.close();
+  }
+
+  private createCall(
+    to: number,
+    path: string,
+    metadata: Readonly<Record<string, string>>,
+    handler: CallHandler,
+  ): readonly [GrpcConnection, GrpcCall] {
+    const connection = this.connectionTo(to);
+    const call = connection.createCall(path, metadata, handler);
+    if (!connection.isReady)
+      this.world.after(connectTimeoutNs, () => {
+        if (call.id > 0 || !connection.isOpen(call)) return;
+        connection.cancel(call);
+        if (connection.isRetransmitting) connection.close();
+        handler.onEnd('unsent');
+      });
+    return [connection, call];
+  }
+
+  private connectionTo(machine: number): GrpcConnection {
+    const known = this.connections.get(machine);
+    if (known?.isUsable === true) return known;
+    const socket = this.sockets.connect({ machine, port: clientPort });
+    socket.setKeepAlive(keepAlive);
+    const connection = new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
+    this.connections.set(machine, connection);
+    return connection;
+  }
+}
+
+/** Recognizes an error by its message, as etcd's client does, because some codes differ between releases. */
+function errorOf(end: Exclude<CallEnd, 'unsent'>): ErrorResponse {
+  if (end === 'lost' || end.code === 0) return connectionLost;
+  return errorFromMessage(end.message) ?? { kind: 'error', code: end.code as GrpcCode, message: end.message };
+}

@@ -1,0 +1,79 @@
+/** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
+import { tcpOf } from '../../../run/tcp_bridge.ts';
+import type { ClientActor, ClientTransport } from '../client_actor.ts';
+import type { StreamFrame } from '../streams.ts';
+import type { RequestEnvelope } from '../transport.ts';
+import type { World } from '../world.ts';
+import { Channel, type WatchCall } from './channel.ts';
+import type { Membership } from './membership.ts';
+
+/** The channels of all clients. */
+export class GrpcTransport implements ClientTransport {
+  /** Returns the client at an endpoint. The cluster sets it once the clients exist. */
+  clientAt: (endpoint: number) => ClientActor | undefined = () => undefined;
+  readonly watches: ClientTransport['watches'] = {
+    open: (client, member, window, token) => this.openStream(client, member, window, token),
+    toMember: (stream, frame) => this.sendFrame(stream, frame),
+    clientDown: (client) => this.dropClient(client),
+  };
+  private readonly world: World;
+  private readonly membership: Membership;
+  private readonly channels = new Map<number, Channel>();
+  private readonly streams = new Map<number, WatchCall>();
+  private lastStream = 0;
+
+  constructor(world: World, membership: Membership) {
+    this.world = world;
+    this.membership = membership;
+  }
+
+  sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void {
+    const { client, call, operation, token } = envelope;
+    const request = this.membership.withIds(envelope.request);
+    this.channelOf(client).request(to, request, { token, deadlineNs, cause }, (response) => {
+      if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
+      this.clientAt(client)?.response({ call, operation, response });
+    });
+  }
+
+  private channelOf(client: number): Channel {
+    const { shared } = this.world;
+    let channel = this.channels.get(client);
+    if (channel === undefined) {
+      tcpOf(shared).powerOn(client);
+      this.channels.set(client, (channel = new Channel(shared, client)));
+    }
+    return channel;
+  }
+
+  private openStream(client: number, member: number, window: number, token: string | undefined): number {
+    const stream = ++this.lastStream;
+    const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
+    const call = this.channelOf(client).watch(member, token, window, {
+      onResponse: (response) => {
+        if (response.fragment) this.world.onTrigger('fragment', member);
+        receive({ kind: 'response', response });
+      },
+      onClosed: () => {
+        this.streams.delete(stream);
+        receive({ kind: 'closed', reason: 'connection lost' });
+      },
+    });
+    this.streams.set(stream, call);
+    return stream;
+  }
+
+  private sendFrame(stream: number, frame: StreamFrame): void {
+    const call = this.streams.get(stream);
+    if (frame.kind === 'request') call?.send(frame.request);
+    else if (frame.kind === 'taken') call?.take(frame.count);
+    else if (frame.kind === 'closed' && this.streams.delete(stream)) call?.cancel();
+  }
+
+  /** The client's machine loses power, so the members are not notified. */
+  private dropClient(client: number): void {
+    tcpOf(this.world.shared).powerOff(client);
+    this.channels.get(client)?.close();
+    this.channels.delete(client);
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * A cluster of upstream etcd. Its members are unmodified Go programs, so everything that the simulator knows about
+ * them comes from outside:
+ *
+ *     workload's clients --gRPC--> :2379        their history (client_transport.ts)
+ *     simulator --gRPC, loopback--> :2379       administrative requests and the final checks
+ *     member <--rafthttp--> :2380               Raft messages and commit indexes (peer_traffic.ts)
+ *     member --> its log                        roles, membership and snapshots (member_log.ts)
+ */
+import { errors } from '../../../../core/api/errors.ts';
+import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
+import { fromText } from '../../../../core/base/bytes.ts';
+import { nsPerSecond } from '../../../../core/limits.ts';
+import { isFailpointSite } from '../../../../core/server/config.ts';
+import { UsageError } from '../../../base/usage_error.ts';
+import type { FaultInjector } from '../../../run/fault_injector.ts';
+import type { ProcessHost, Runtime } from '../../../run/process.ts';
+import type { Endpoint, World as SharedWorld } from '../../../run/world.ts';
+import { GoRuntime } from '../../../runtimes/go/runtime.ts';
+import { BaseCluster } from '../base_cluster.ts';
+import type { ClientActor } from '../client_actor.ts';
+import type { EtcdFaultContext } from '../faults/context.ts';
+import { adminRequest, machineAt } from '../machine.ts';
+import { Ev, World, type WorldOptions } from '../world.ts';
+import { GrpcTransport } from './client_transport.ts';
+import { memberFlags, settingFlags } from './flags.ts';
+import { UpstreamMachine } from './machine.ts';
+import { UpstreamMember } from './member_log.ts';
+import { Membership } from './membership.ts';
+import { PeerTraffic } from './peer_traffic.ts';
+import { buildEtcd, findVersion } from './versions.ts';
+
+/** Longer than etcd's own request timeout of 7 s, so that the member reports why a request failed. */
+const adminTimeoutNs = 8 * nsPerSecond;
+
+/** Whether the member rejected a request only because the simulator has no credentials. */
+export function needsCredentials(response: ClientResponse | null): boolean {
+  return response === errors.userEmpty || response === errors.permissionDenied;
+}
+
+/** The members and clients of one run. */
+export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements Endpoint {
+  readonly faultContext: EtcdFaultContext;
+  private readonly membership: Membership;
+  private readonly traffic: PeerTraffic;
+  private exitsSeen = 0;
+
+  /** `versionsOf` returns the versions that a machine can run. It starts with the first. */
+  constructor(
+    shared: SharedWorld,
+    injector: FaultInjector,
+    options: WorldOptions,
+    versionsOf: (machine: number) => readonly string[],
+  ) {
+    const world = new World(shared, options);
+    const membership = new Membership(world);
+    const transport = new GrpcTransport(world, membership);
+    const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
+    super(world, injector, machines, transport);
+    this.membership = membership;
+    this.traffic = new PeerTraffic(shared, world.invariants);
+    this.faultContext = this.createFaultContext();
+    transport.clientAt = (endpoint) => this.client(endpoint);
+    world.v2.sender = world.v2Watches.opener = () => {
+      throw new UsageError('client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.');
+    };
+    const runtimes = new Map<string, Runtime>();
+    for (const machine of machines) {
+      for (const version of versionsOf(machine.number)) {
+        const runtime = runtimes.get(version) ?? this.createRuntime(version);
+        runtimes.set(version, runtime);
+        // Like detcd's own members, one that has exited stays down until the nemesis or the recovery restarts it.
+        machine.install(runtime, { version, restart: 'never' });
+      }
+    }
+    for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
+    shared.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
+    shared.observe(() => this.check());
+  }
+
+  // --- Starting members, and watching them exit
+
+  private createRuntime(version: string): Runtime {
+    const { world } = this;
+    const settings = settingFlags(findVersion(version), world.options.member ?? {}, world.options.knobs ?? {});
+    const runtime: Runtime = new GoRuntime(world.shared, {
+      build: buildEtcd(version),
+      args: (host) => [...this.placementFlags(host), ...settings],
+      env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
+      // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
+      mayFail: true,
+    });
+    return {
+      name: runtime.name,
+      start: (host) => {
+        const member = new UpstreamMember(world, host, this.membership, this.traffic);
+        this.process(host.machine.number).onStart(host, member, version);
+        this.traffic.attach(host);
+        return runtime.start(host);
+      },
+    };
+  }
+
+  private placementFlags({ machine: { number } }: ProcessHost): string[] {
+    const { roster, options, facts } = this.world;
+    if (number > options.members) return memberFlags(number, [...new Set([...roster.members, number])], true);
+    const initial = Array.from({ length: options.members }, (_, i) => i + 1);
+    // The flag discards uncommitted entries, which could include acknowledged writes once the member has led.
+    const isForced = options.imported?.length === 1 && facts.elections === 0;
+    return [...memberFlags(number, initial, false), ...(isForced ? ['--force-new-cluster'] : [])];
+  }
+
+  private check(): void {
+    const { exits } = this.world.shared;
+    for (; this.exitsSeen < exits.length; this.exitsSeen++) {
+      const { machine: name, code } = exits[this.exitsSeen] as (typeof exits)[number];
+      const machine = this.processes.find(({ number }) => this.world.shared.nameOf(number) === name);
+      machine?.onExit(code, this.copies.isDamaged(machine.number));
+    }
+    if (this.hasNewViolations) this.traceViolations();
+  }
+
+  /** Handles the timers of the clients. Everything else reaches them through their sockets. */
+  onEvent(kind: number, a: number, b: number, _payload: unknown, target: number): void {
+    if (kind === Ev.clientTimer) this.client(target).timer(a, b);
+    else if (kind === Ev.clientWake) this.client(target).wake(a);
+    else if (kind === Ev.clientTake) this.client(target).takeOne(a);
+  }
+
+  // --- Requests from the simulator itself
+
+  /** Sends a member a request that belongs to no client. `respond` is never called if it times out. */
+  request(
+    via: number,
+    request: ClientRequest,
+    cause: number,
+    respond: (response: ClientResponse | null) => void,
+  ): void {
+    const deadlineNs = this.world.scheduler.nowNs + adminTimeoutNs;
+    this.process(via).channel.request(via, this.membership.withIds(request), { deadlineNs, cause }, respond);
+  }
+
+  sendRead(via: number, key: string): number {
+    if (!this.process(via).serves) return 0;
+    const { admin, shared } = this.world;
+    const call = admin.allocate();
+    const cause = shared.addEvent('note', `n${via} receives a linearizable read`);
+    this.request(via, { kind: 'range', range: { key: fromText(key) } }, cause, (response) => {
+      // etcd checks permissions only after a quorum has confirmed the read.
+      if (response !== null) admin.onResponse(call, needsCredentials(response) ? { kind: 'range' } : response);
+    });
+    return call;
+  }
+
+  private createFaultContext(): EtcdFaultContext {
+    const { admin, shared } = this.world;
+    // The service vetoes these faults, so they are never applied.
+    const [repeat, forge] = [(): void => undefined, (): void => undefined];
+    return {
+      clients: this.clients,
+      machine: (member) => machineAt(this.world, this.processes, member),
+      client: (client) => this.clients[client - 1] as ClientActor,
+      repeat,
+      forge,
+      setAtlas: (mode) => this.copies.setMode(mode),
+      hasFailpoint: isFailpointSite,
+      changeCluster: (via, request, member, cause) => {
+        const call = admin.allocate();
+        this.request(via, adminRequest(request, member), cause, (response) => {
+          if (response !== null) shared.addEvent('note', `n${via} responds: ${admin.onResponse(call, response)}`);
+        });
+      },
+      flood: (member, count, cause) => {
+        for (let i = 0; i < count; i++)
+          this.request(member, { kind: 'alarm', alarm: { action: 'GET' } }, cause, () => undefined);
+      },
+    };
+  }
+}

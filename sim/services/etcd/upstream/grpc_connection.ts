@@ -1,0 +1,306 @@
+/**
+ * A synchronous gRPC client on one of the world's TCP connections: the part of HTTP/2 (RFC 9113) that gRPC uses,
+ * without TLS. Node's `http2` cannot serve here, because it needs an event loop.
+ *
+ *     client   preface, SETTINGS              HEADERS, DATA (END_STREAM)
+ *     server                       SETTINGS                                HEADERS, DATA, HEADERS (grpc-status)
+ *
+ * Like grpc-go, it sends no call before the server's SETTINGS. A call that ends before then has certainly had no
+ * effect.
+ */
+import HPACK from 'hpack';
+import type { TcpSocket } from '../../../world/tcp_socket.ts';
+import { TcpStream } from '../../../world/tcp_stream.ts';
+
+/**
+ * How a call ended: with the server's status, `unsent` if the server has certainly not processed it, or `lost` if
+ * it may have.
+ */
+export type CallEnd = { readonly code: number; readonly message: string } | 'unsent' | 'lost';
+
+/** Receives a call's events. None arrives after `onEnd`, or after the call is cancelled. */
+export interface CallHandler {
+  onMessage(message: Uint8Array): void;
+  onEnd(end: CallEnd): void;
+}
+
+const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+const Frame = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, window: 8, continuation: 9 };
+const Flag = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 };
+const ErrorCode = { refusedStream: 7, cancel: 8 };
+const initialWindowSetting = 4;
+const frameHeaderBytes = 9;
+const frameBytesMax = 16_384;
+const initialWindowBytes = 65_535;
+/** The connection's receive window is this large, so that a call that is not read cannot block the others. */
+const connectionWindowBytes = 1 << 30;
+/** A gRPC message starts with a compression flag and its length. */
+const messageHeaderBytes = 5;
+const noBytes: Buffer = Buffer.alloc(0);
+
+function uint32(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32BE(value);
+  return bytes;
+}
+
+/** One call, which is one HTTP/2 stream. */
+export class GrpcCall {
+  /** The stream's id, or 0 while the call has not been sent. */
+  id = 0;
+  unsent = noBytes;
+  endsAfterUnsent = false;
+  sendWindow = 0;
+  unread = noBytes;
+  /** The received bytes for which the server has not been given new window. */
+  unacknowledgedBytes = 0;
+  /** How many more messages the handler accepts. */
+  credit = Infinity;
+  /** The server's status, which waits for the unread messages. */
+  end: CallEnd | null = null;
+  readonly fields: readonly (readonly [string, string])[];
+  readonly handler: CallHandler;
+
+  constructor(fields: GrpcCall['fields'], handler: CallHandler) {
+    this.fields = fields;
+    this.handler = handler;
+  }
+}
+
+/** A client's connection to one server. */
+export class GrpcConnection {
+  private readonly stream: TcpStream;
+  private readonly authority: string;
+  private readonly hpack = new HPACK();
+  private readonly calls = new Set<GrpcCall>();
+  private state: 'connecting' | 'ready' | 'draining' | 'closed' = 'connecting';
+  private nextId = 1;
+  /** The received bytes for which the connection's window has not been renewed. */
+  private unacknowledgedBytes = 0;
+  private input = noBytes;
+  private output: Buffer[] = [];
+  private headerBlock = { bytes: noBytes, endsStream: false };
+  private sendWindow = initialWindowBytes;
+  private initialSendWindow = initialWindowBytes;
+
+  /** Takes over a socket that is connecting. `authority` is the server's `host:port`. */
+  constructor(socket: TcpSocket, authority: string) {
+    this.authority = authority;
+    this.stream = new TcpStream(socket, {
+      onData: (bytes) => (bytes === null ? this.close() : this.onData(bytes)),
+      onError: () => this.close(),
+    });
+    this.output.push(preface);
+    this.queueFrame(Frame.settings, 0, 0, noBytes);
+    this.queueFrame(Frame.window, 0, 0, uint32(connectionWindowBytes));
+    this.flush();
+  }
+
+  /** Whether new calls can start on it. */
+  get isUsable(): boolean {
+    return this.state === 'connecting' || this.state === 'ready';
+  }
+
+  /** Whether a new call would be sent at once. */
+  get isReady(): boolean {
+    return this.state === 'ready';
+  }
+
+  /** Whether the network is losing what this end sends. */
+  get isRetransmitting(): boolean {
+    return this.stream.socket.retransmitNs > 0;
+  }
+
+  /** Creates a call of the method at `path`. It starts with its first `send`. */
+  createCall(path: string, metadata: Readonly<Record<string, string>>, handler: CallHandler): GrpcCall {
+    const fields = {
+      ':method': 'POST',
+      ':scheme': 'http',
+      ':path': path,
+      ':authority': this.authority,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...metadata,
+    };
+    const call = new GrpcCall(Object.entries(fields), handler);
+    this.calls.add(call);
+    return call;
+  }
+
+  /** Whether the call has neither ended nor been cancelled. */
+  isOpen(call: GrpcCall): boolean {
+    return this.calls.has(call);
+  }
+
+  /** Sends a message. `isLast` ends the client's side of the call. */
+  send(call: GrpcCall, message: Uint8Array, isLast: boolean): void {
+    call.unsent = Buffer.concat([call.unsent, Buffer.of(0), uint32(message.length), message]);
+    call.endsAfterUnsent = isLast;
+    this.flush();
+  }
+
+  /**
+   * Lets the handler receive `count` more messages, and passes on those that are waiting. Unread
+   * messages use up the stream's window, which then blocks the server.
+   */
+  addCredit(call: GrpcCall, count: number): void {
+    call.credit += count;
+    this.deliver(call);
+    this.flush();
+  }
+
+  /** Ends a call without notifying its handler. */
+  cancel(call: GrpcCall): void {
+    if (!this.calls.delete(call) || call.id === 0) return;
+    this.queueFrame(Frame.reset, 0, call.id, uint32(ErrorCode.cancel));
+    this.flush();
+  }
+
+  /** Resets the connection, and ends its calls. Their handlers are called before this returns. */
+  close(): void {
+    this.state = 'closed';
+    this.stream.close('reset');
+    for (const call of this.calls) this.endCall(call, call.id === 0 ? 'unsent' : 'lost');
+  }
+
+  private endCall(call: GrpcCall, end: CallEnd): void {
+    if (this.calls.delete(call)) call.handler.onEnd(end);
+  }
+
+  // --- Sending
+
+  private queueFrame(type: number, flags: number, id: number, payload: Buffer): void {
+    const header = Buffer.alloc(frameHeaderBytes);
+    header.writeUIntBE(payload.length, 0, 3);
+    header.writeUInt8(type, 3);
+    header.writeUInt8(flags, 4);
+    header.writeUInt32BE(id, 5);
+    this.output.push(header, payload);
+  }
+
+  /** Writes the queued frames, and as much of each call as the server's windows allow. */
+  private flush(): void {
+    if (this.state === 'closed') return;
+    for (const call of this.calls) {
+      if (call.id === 0 && call.unsent.length > 0 && this.state === 'ready') this.open(call);
+      while (call.id > 0) {
+        const length = Math.min(call.unsent.length, call.sendWindow, this.sendWindow, frameBytesMax);
+        if (length <= 0) break;
+        const isLast = call.endsAfterUnsent && length === call.unsent.length;
+        this.queueFrame(Frame.data, isLast ? Flag.endStream : 0, call.id, call.unsent.subarray(0, length));
+        call.unsent = call.unsent.subarray(length);
+        call.sendWindow -= length;
+        this.sendWindow -= length;
+      }
+    }
+    if (this.output.length > 0) this.stream.write(Buffer.concat(this.output.splice(0)));
+  }
+
+  private open(call: GrpcCall): void {
+    call.id = this.nextId;
+    call.sendWindow = this.initialSendWindow;
+    this.nextId += 2;
+    this.queueFrame(Frame.headers, Flag.endHeaders, call.id, this.hpack.encode(call.fields));
+  }
+
+  // --- Receiving
+
+  private onData(bytes: Uint8Array): void {
+    this.input = Buffer.concat([this.input, bytes]);
+    while (this.state !== 'closed' && this.input.length >= frameHeaderBytes) {
+      const { input } = this;
+      const end = frameHeaderBytes + input.readUIntBE(0, 3);
+      if (input.length < end) break;
+      this.input = input.subarray(end);
+      const payload = input.subarray(frameHeaderBytes, end);
+      this.onFrame(input.readUInt8(3), input.readUInt8(4), input.readUInt32BE(5), payload);
+    }
+    this.flush();
+  }
+
+  private onFrame(type: number, flags: number, id: number, payload: Buffer): void {
+    const call = id === 0 ? undefined : [...this.calls].find((each) => each.id === id);
+    const unpadded = (): Buffer =>
+      (flags & Flag.padded) === 0 ? payload : payload.subarray(1, payload.length - payload.readUInt8(0));
+    switch (type) {
+      case Frame.data:
+        this.renewWindow(payload.length);
+        if (call === undefined) return;
+        call.unread = Buffer.concat([call.unread, unpadded()]);
+        call.unacknowledgedBytes += payload.length;
+        return this.deliver(call);
+      case Frame.headers:
+        this.headerBlock = { bytes: noBytes, endsStream: (flags & Flag.endStream) !== 0 };
+        return this.onHeaderFragment(call, flags, unpadded().subarray((flags & Flag.priority) === 0 ? 0 : 5));
+      case Frame.continuation:
+        return this.onHeaderFragment(call, flags, payload);
+      case Frame.reset:
+        if (call === undefined || call.end !== null) return;
+        return this.endCall(call, payload.readUInt32BE(0) === ErrorCode.refusedStream ? 'unsent' : 'lost');
+      case Frame.settings:
+        return (flags & Flag.ack) === 0 ? this.onSettings(payload) : undefined;
+      case Frame.ping:
+        return (flags & Flag.ack) === 0 ? this.queueFrame(Frame.ping, Flag.ack, 0, payload) : undefined;
+      case Frame.goAway:
+        return this.onGoAway(payload.readUInt32BE(0));
+      case Frame.window:
+        if (id === 0) this.sendWindow += payload.readUInt32BE(0);
+        else if (call !== undefined) call.sendWindow += payload.readUInt32BE(0);
+    }
+  }
+
+  private renewWindow(receivedBytes: number): void {
+    this.unacknowledgedBytes += receivedBytes;
+    if (this.unacknowledgedBytes < connectionWindowBytes / 2) return;
+    this.queueFrame(Frame.window, 0, 0, uint32(this.unacknowledgedBytes));
+    this.unacknowledgedBytes = 0;
+  }
+
+  private onSettings(payload: Buffer): void {
+    for (let at = 0; at < payload.length; at += 6) {
+      if (payload.readUInt16BE(at) !== initialWindowSetting) continue;
+      const change = payload.readUInt32BE(at + 2) - this.initialSendWindow;
+      this.initialSendWindow += change;
+      for (const call of this.calls) call.sendWindow += change;
+    }
+    this.queueFrame(Frame.settings, Flag.ack, 0, noBytes);
+    if (this.state === 'connecting') this.state = 'ready';
+  }
+
+  /** The server still completes the calls up to `lastId`, and has not processed the others. */
+  private onGoAway(lastId: number): void {
+    this.state = 'draining';
+    for (const call of this.calls) if (call.id === 0 || call.id > lastId) this.endCall(call, 'unsent');
+  }
+
+  /** The headers of a cancelled call must be decoded too, because they change the compression state. */
+  private onHeaderFragment(call: GrpcCall | undefined, flags: number, fragment: Buffer): void {
+    const { headerBlock } = this;
+    headerBlock.bytes = Buffer.concat([headerBlock.bytes, fragment]);
+    if ((flags & Flag.endHeaders) === 0) return;
+    const fields = new Map(this.hpack.decode(headerBlock.bytes));
+    if (call === undefined || !headerBlock.endsStream) return;
+    const code = fields.get('grpc-status');
+    const message = (fields.get('grpc-message') ?? '').replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+    call.end = code === undefined ? 'lost' : { code: Number(code), message };
+    this.deliver(call);
+  }
+
+  private deliver(call: GrpcCall): void {
+    while (this.calls.has(call) && call.unread.length >= messageHeaderBytes) {
+      const { unread } = call;
+      const end = messageHeaderBytes + unread.readUInt32BE(1);
+      if (unread.length < end) break;
+      if (call.credit === 0) return;
+      call.credit--;
+      call.unread = unread.subarray(end);
+      call.handler.onMessage(new Uint8Array(unread.subarray(messageHeaderBytes, end)));
+    }
+    if (call.end !== null) return this.endCall(call, call.end);
+    if (!this.calls.has(call) || call.unacknowledgedBytes < frameBytesMax) return;
+    this.queueFrame(Frame.window, 0, call.id, uint32(call.unacknowledgedBytes));
+    call.unacknowledgedBytes = 0;
+  }
+}

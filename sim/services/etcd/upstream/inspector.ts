@@ -1,0 +1,259 @@
+/**
+ * Inspects upstream members through etcd's API, as an operator would. At the end of a run:
+ *
+ * 1. `Status`: every member must have applied all entries, and be at the same revision.
+ * 2. `HashKV`: members of one version must have the same hash at that revision.
+ * 3. `Range`: every open watch must have received the last put of each key in its range.
+ *
+ * A lease may expire between two of these requests, so a difference counts only if it lasts until the timeout.
+ */
+import type { ClientRequest, ClientResponse, ResponseBodies } from '../../../../core/api/rpcs.ts';
+import { bodyOf } from '../../../../core/api/wire.ts';
+import type { ByteString } from '../../../../core/base/bytes.ts';
+import { endOfKeys } from '../../../../core/client/keys.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
+import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { UsageError } from '../../../base/usage_error.ts';
+import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
+import type { ClusterInspector } from '../instance.ts';
+import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../limits.ts';
+import { describeSilentWatch, receivedRevision } from '../recovery.ts';
+import { needsCredentials, type UpstreamCluster } from './cluster.ts';
+import type { UpstreamMachine } from './machine.ts';
+
+const pollNs = 250 * nsPerMs;
+const responseTimeoutNs = 2000 * nsPerMs;
+const allKeys = { key: endOfKeys, range_end: endOfKeys };
+const readAll: ClientRequest = { kind: 'range', range: { ...allKeys, serializable: true } };
+
+/** A member with its response. */
+type Reply<Kind extends keyof ResponseBodies> = ResponseBodies[Kind] & { readonly member: string };
+
+/** What one round of requests found. */
+interface Difference {
+  readonly description: StructuredMessage;
+  /** Whether members that have applied the same entries have different data. */
+  readonly isCorruption?: boolean;
+}
+
+/** Ends a round early, because a member did not respond with what was requested. */
+class NoReply extends Error {
+  readonly member: string;
+  readonly response: ClientResponse | null;
+
+  constructor(member: string, response: ClientResponse | null) {
+    super(response?.kind === 'error' ? response.message : 'no response');
+    this.member = member;
+    this.response = response;
+  }
+}
+
+/** The inspector of one run. */
+export class UpstreamInspector implements ClusterInspector {
+  /** Whether the final checks were impossible, because auth was enabled. */
+  isLockedOut = false;
+  private readonly cluster: UpstreamCluster;
+  /** The keys as of `revision`. Null until some member has returned them. */
+  private mirror: { revision: number; readonly pairs: Map<ByteString, KeyValue> } | null = null;
+  /** The machines whose changes reach the mirror, or will once they respond. */
+  private readonly followed = new Set<UpstreamMachine>();
+
+  /**
+   * With `mirrorsKeys`, `readKeys` works throughout the run. That takes a watch on every member, which costs CPU
+   * time.
+   */
+  constructor(cluster: UpstreamCluster, mirrorsKeys: boolean) {
+    this.cluster = cluster;
+    if (!mirrorsKeys) return;
+    this.setMirror(0, []);
+    cluster.world.shared.observe(() => {
+      for (const machine of cluster.processes) if (machine.serves && !this.followed.has(machine)) this.follow(machine);
+    });
+  }
+
+  // --- Reading the keys
+
+  readKeys(): readonly KeyValue[] {
+    if (this.mirror !== null && !this.isLockedOut) return [...this.mirror.pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+    throw new UsageError(
+      "keys() is not applicable here: upstream etcd's keys can be read only while auth is disabled, and without programs only in `check`. Read them with a client.",
+    );
+  }
+
+  private setMirror(revision: number, kvs: readonly KeyValue[]): void {
+    if (revision >= (this.mirror?.revision ?? 0))
+      this.mirror = { revision, pairs: new Map(kvs.map((kv) => [kv.key, kv])) };
+  }
+
+  /** Reads all keys of a member and watches them from there on. It starts over if the watch ends. */
+  private follow(machine: UpstreamMachine): void {
+    const { cluster, followed } = this;
+    const retry = (): void => cluster.world.shared.after(pollNs, () => followed.delete(machine));
+    followed.add(machine);
+    cluster.request(machine.number, readAll, -1, (range) => {
+      this.isLockedOut = needsCredentials(range);
+      if (range?.kind !== 'range') return retry();
+      const { header, kvs } = range.range;
+      this.setMirror(header.revision, kvs);
+      const watch = machine.channel.watch(machine.number, undefined, Infinity, {
+        onClosed: retry,
+        onResponse: ({ events, canceled }) => {
+          const { mirror } = this;
+          if (canceled) watch.cancel();
+          if (canceled || mirror === null) return retry();
+          for (const { type, kv } of events.filter((event) => event.kv.mod_revision > mirror.revision)) {
+            if (type === 'PUT') mirror.pairs.set(kv.key, kv);
+            else mirror.pairs.delete(kv.key);
+            mirror.revision = kv.mod_revision;
+          }
+        },
+      });
+      watch.send({ kind: 'create', create: { ...allKeys, start_revision: header.revision + 1 } });
+    });
+  }
+
+  // --- The final checks
+
+  explainNoProgress(): StructuredMessage[] {
+    return this.cluster.members.map((number) => {
+      const { member, latest } = this.cluster.processes[number - 1] as UpstreamMachine;
+      const name = `n${number}`;
+      return member === null
+        ? msg('upstream/member-down', '{member} is down: {reason}', { member: name, reason: latest?.failure ?? '-' })
+        : msg('upstream/member-state', '{member} is {role} in term {term}, and has committed {index} entries', {
+            member: name,
+            role: member.role,
+            term: member.term,
+            index: member.commitIndex,
+          });
+    });
+  }
+
+  awaitConvergence(): StructuredMessage | null {
+    const { cluster } = this;
+    const { scheduler, invariants } = cluster.world;
+    const timeoutMs = cluster.copies.safetyLostNs >= 0 ? unguaranteedTimeoutMs : convergenceTimeoutMs;
+    const endNs = scheduler.nowNs + timeoutMs * nsPerMs;
+    let difference = this.findDifference();
+    while (difference !== null && scheduler.nowNs < endNs) {
+      cluster.run(scheduler.nowNs + pollNs);
+      difference = this.findDifference();
+    }
+    if (difference?.isCorruption !== true) return difference?.description ?? null;
+    invariants.violate('equalHashes', difference.description, cluster.members);
+    cluster.traceViolations();
+    return difference.description;
+  }
+
+  private findDifference(): Difference | null {
+    const { members, processes, copies } = this.cluster;
+    // Skip members that are down if they are excused, or were added but never started.
+    const machines = processes.filter(
+      ({ number, isUp, incarnation }) =>
+        members.includes(number) && (isUp || (incarnation > 0 && !copies.lostMembers().includes(number))),
+    );
+    const down = machines.find(({ isUp }) => !isUp);
+    if (down !== undefined)
+      return { description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }) };
+    try {
+      return this.compareMembers(machines);
+    } catch (error) {
+      if (!(error instanceof NoReply)) throw error;
+      const { member, message: reason, response } = error;
+      this.isLockedOut = needsCredentials(response);
+      if (this.isLockedOut) return null;
+      return { description: msg('upstream/no-reply', '{member} does not report its state: {reason}', { member, reason }) };
+    }
+  }
+
+  private compareMembers(machines: readonly UpstreamMachine[]): Difference | null {
+    const statuses = this.requestAll<'status'>(machines, { kind: 'status', status: {} });
+    const [first] = statuses;
+    if (first === undefined) return null;
+    for (const { member, raftIndex, raftAppliedIndex: appliedIndex } of statuses) {
+      if (appliedIndex !== first.raftAppliedIndex)
+        return {
+          description: msg(
+            'convergence/applied-index-differs',
+            '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
+            { member, appliedIndex, other: first.member, otherIndex: first.raftAppliedIndex },
+          ),
+        };
+      if (raftIndex !== appliedIndex)
+        return {
+          description: msg('convergence/unapplied-entries', '{member} has not applied all committed entries', { member }),
+        };
+    }
+    const { revision } = first.header;
+    const odd = statuses.find(({ header }) => header.revision !== revision);
+    for (const machine of machines) machine.appliedRevision = revision;
+    if (odd !== undefined) {
+      const description = msg(
+        'upstream/revision-differs',
+        '{member} is at revision {revision} and {other} at {otherRevision}, although both have applied {index} entries',
+        {
+          member: odd.member,
+          revision: odd.header.revision,
+          other: first.member,
+          otherRevision: revision,
+          index: first.raftAppliedIndex,
+        },
+      );
+      return { description, isCorruption: true };
+    }
+    // Learners reject the remaining requests.
+    const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
+    return this.compareHashes(voters, revision) ?? this.findSilentWatch(voters.slice(0, 1));
+  }
+
+  /** Releases hash the tombstones at a compacted revision differently, so only equal versions are compared. */
+  private compareHashes(machines: readonly UpstreamMachine[], revision: number): Difference | null {
+    const hashes = this.requestAll<'hash_kv'>(machines, { kind: 'hash_kv', hash_kv: { revision } });
+    for (const [at, { member, hash, compact_revision: compacted }] of hashes.entries()) {
+      const other = hashes.find((_, i) => machines[i]?.version === machines[at]?.version);
+      if (other === undefined || other.member === member) continue;
+      this.cluster.world.invariants.checkCounts.equalHashes++;
+      if (other.hash === hash && other.compact_revision === compacted) continue;
+      const description = msg(
+        'upstream/hash-differs',
+        'at revision {revision}, {member} has the hash {hash} (compacted up to {compacted}), but {other} has {otherHash} ({otherCompacted})',
+        { revision, member, hash, compacted, other: other.member, otherHash: other.hash, otherCompacted: other.compact_revision },
+      );
+      return { description, isCorruption: true };
+    }
+    return null;
+  }
+
+  private findSilentWatch(machines: readonly UpstreamMachine[]): Difference | null {
+    for (const { header, kvs } of this.requestAll<'range'>(machines, readAll)) {
+      this.setMirror(header.revision, kvs);
+      for (const watch of this.cluster.clients.flatMap(({ openWatches }) => openWatches)) {
+        const { request } = watch;
+        const received = request.filters?.includes('NOPUT') === true ? null : receivedRevision(watch);
+        const missing = kvs.find(
+          (kv) => kv.mod_revision > (received ?? Infinity) && inRange(kv.key, firstKeyOf(request), request.range_end),
+        );
+        if (missing !== undefined) return { description: describeSilentWatch(watch, missing.mod_revision) };
+      }
+    }
+    return null;
+  }
+
+  /** Sends all machines the request, and runs the world until they have responded. Throws NoReply. */
+  private requestAll<Kind extends keyof ResponseBodies>(
+    machines: readonly UpstreamMachine[],
+    request: ClientRequest & { readonly kind: Kind },
+  ): Reply<Kind>[] {
+    const { cluster } = this;
+    const responses = new Map<number, ClientResponse | null>();
+    for (const { number } of machines) cluster.request(number, request, -1, (each) => responses.set(number, each));
+    const isDone = (): boolean => responses.size === machines.length;
+    if (!isDone()) cluster.run(cluster.world.scheduler.nowNs + responseTimeoutNs, isDone);
+    return machines.map(({ number }) => {
+      const [member, response = null] = [`n${number}`, responses.get(number)];
+      if (response === null || response.kind === 'error') throw new NoReply(member, response);
+      return { ...(bodyOf(response) as ResponseBodies[Kind]), member };
+    });
+  }
+}

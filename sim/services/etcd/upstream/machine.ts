@@ -1,0 +1,115 @@
+/**
+ * The machine of an upstream member. Its process is a Go program, which the machine watches from outside: through
+ * its log, its I/O boundaries and its exit.
+ */
+import { nsPerSecond } from '../../../../core/limits.ts';
+import { FailpointCrash } from '../../../../core/ports.ts';
+import type { ProcessHost } from '../../../run/process.ts';
+import { ProcessMachine } from '../../../run/process_machine.ts';
+import type { Boundary } from '../../../world/boundaries.ts';
+import type { CrashOutcome } from '../../../world/disk/disk.ts';
+import { ArmedFailpoints } from '../failpoints.ts';
+import type { MemberMachine } from '../faults/context.ts';
+import type { EtcdMachine } from '../machine.ts';
+import type { World } from '../world.ts';
+import { Channel } from './channel.ts';
+import { sitesAtFile, sitesAtLog } from './failpoints.ts';
+import { parseLine, type UpstreamMember } from './member_log.ts';
+
+/** The machine of a member or a spare. */
+export class UpstreamMachine extends ProcessMachine implements EtcdMachine, MemberMachine {
+  readonly failpoints = new ArmedFailpoints();
+  readonly plannedBugs = [];
+  /** Carries the simulator's own requests over the loopback interface, so that no partition affects them. */
+  readonly channel: Channel;
+  /** Known only from the final checks. */
+  appliedRevision = 0;
+  /** The state of its latest process, which may have ended. */
+  latest: UpstreamMember | null = null;
+  /** The version of its latest process, as the user wrote it. */
+  version = '';
+  private readonly world: World;
+
+  constructor(world: World, number: number) {
+    super(world.shared, number);
+    this.world = world;
+    this.channel = new Channel(world.shared, number);
+  }
+
+  get member(): UpstreamMember | null {
+    return this.latest?.host.hasEnded === false ? this.latest : null;
+  }
+
+  get serves(): boolean {
+    return this.member?.serves === true && !this.paused && !this.isTerminating;
+  }
+
+  /** Whether its disk has a WAL, in which case a member restarts instead of joining. */
+  get hasLog(): boolean {
+    return this.disk.list('member/wal').some((name) => name.endsWith('.wal'));
+  }
+
+  hasBug(): boolean {
+    return false;
+  }
+
+  switchBug(): void {
+    // The cluster vetoes this fault.
+  }
+
+  /** Called before a process runs. */
+  onStart(host: ProcessHost, member: UpstreamMember, version: string): void {
+    this.latest = member;
+    this.version = version;
+    this.world.invariants.checkCounts.noPanic++;
+    host.onEnd((lostPower) => {
+      if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
+      this.channel.close();
+    });
+  }
+
+  /** Called at each I/O boundary of the process. An armed failpoint cuts the power here. */
+  onBoundary({ kind, target, text }: Boundary): void {
+    const { member, world } = this;
+    if (member === null) return;
+    if (kind === 'log') {
+      const line = parseLine(text);
+      if (line === null) return member.onOutput(text);
+      member.onLine(line);
+      this.passFailpoints(sitesAtLog(line.msg));
+    } else if (kind === 'sync' || kind === 'synced') {
+      if (kind === 'sync' && target.endsWith('/db')) world.onTrigger('commit', this.number);
+      this.passFailpoints(sitesAtFile(kind, target, member.isCompacting));
+    }
+  }
+
+  private passFailpoints(sites: readonly string[]): void {
+    const { world, number } = this;
+    try {
+      for (const site of sites) this.failpoints.pass(site);
+    } catch (error) {
+      if (!(error instanceof FailpointCrash)) throw error;
+      const event = world.shared.addEvent('note', `n${number} ${error.message}`, this.cause);
+      this.crash(this.disk.hasLied ? 'drop' : 'random', event);
+      world.onTrigger('failpoint', number);
+    }
+  }
+
+  /** Called after the process has exited by itself. `isDamaged` tells whether a disk fault excuses that. */
+  onExit(code: number, isDamaged: boolean): void {
+    const { world, number, latest } = this;
+    if (isDamaged || !world.roster.members.includes(number)) return;
+    const failure = latest?.failure ?? `exit code ${code}`;
+    // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
+    if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
+      this.scheduleBoot(nsPerSecond);
+    else world.invariants.onPanic(number, failure);
+  }
+
+  protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
+    const { facts } = this.world;
+    facts.crashes++;
+    facts.droppedSectors += droppedSectors;
+    facts.tornFiles += tornFiles;
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * Follows one process of an upstream member through its log, which has one JSON object per line. The log reveals
+ * the member's role, the membership, snapshots and compactions. The lines that it matches are the same from 3.5.0
+ * to 3.7.
+ */
+import type { ProcessHost } from '../../../run/process.ts';
+import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';
+import type { MemberState } from '../machine.ts';
+import type { Trigger, World } from '../world.ts';
+import type { Membership } from './membership.ts';
+import type { PeerTraffic } from './peer_traffic.ts';
+
+/** The fields of a log line. */
+export interface LogFields {
+  readonly msg: string;
+  readonly [name: string]: unknown;
+}
+
+/** Returns the fields of one of etcd's log lines, or null for other output, such as a stack. */
+export function parseLine(text: string): LogFields | null {
+  if (!text.startsWith('{"level"')) return null;
+  try {
+    return { msg: '', ...(JSON.parse(text) as object) };
+  } catch {
+    return null;
+  }
+}
+
+const triggers = new Map<string, Trigger>([
+  ['sending database snapshot', 'snapshotSent'],
+  ['received and saved database snapshot', 'snapshotReceived'],
+  ['alarm raised', 'alarm'],
+]);
+
+const hexId = (text: unknown): bigint => BigInt(`0x${String(text)}`);
+const decimalIds = (list = ''): bigint[] => (list.match(/\d+/g) ?? []).map(BigInt);
+
+/** The state of one process. */
+export class UpstreamMember implements MemberState {
+  ready = false;
+  role: RoleName = 'follower';
+  term = 0;
+  /** Whether it serves clients, which it does once it has reached a quorum. */
+  serves = false;
+  isCompacting = false;
+  /** Why it is about to exit: its first fatal error or panic. */
+  failure: string | null = null;
+  readonly host: ProcessHost;
+  private readonly world: World;
+  private readonly membership: Membership;
+  private readonly traffic: PeerTraffic;
+  private leader = 0;
+  private recoveredCommit = 0;
+
+  constructor(world: World, host: ProcessHost, membership: Membership, traffic: PeerTraffic) {
+    this.world = world;
+    this.host = host;
+    this.membership = membership;
+    this.traffic = traffic;
+  }
+
+  get isStopping(): boolean {
+    return this.host.isTerminating;
+  }
+
+  /** A sole voter sends no messages that would reveal its commit index, but it commits what it writes. */
+  get commitIndex(): number {
+    const { traffic, number } = this;
+    const isAlone = this.role === 'leader' && this.world.roster.voters.length === 1;
+    return Math.max(this.recoveredCommit, isAlone ? traffic.lastIndexOf(number) : traffic.commitIndexOf(number));
+  }
+
+  /** Applying is not visible from outside, so this is the commit index. */
+  get appliedIndex(): number {
+    return this.commitIndex;
+  }
+
+  private get number(): number {
+    return this.host.machine.number;
+  }
+
+  /** Handles output that is not a log line. */
+  onOutput(text: string): void {
+    if (/^(?:panic|fatal error): /.test(text)) this.failure ??= text.split('\n', 1).join('');
+  }
+
+  onLine(line: LogFields): void {
+    const { world, membership, number } = this;
+    const { msg: message, level, error } = line;
+    if (level === 'fatal' || level === 'panic')
+      this.failure ??= typeof error === 'string' ? `${message}: ${error}` : message;
+    const trigger = triggers.get(message);
+    if (trigger !== undefined) return world.onTrigger(trigger, number);
+    switch (message) {
+      case 'starting local member':
+      case 'restarting local member':
+      case 'forcing restart member':
+        return membership.locate(hexId(line['local-member-id']), number);
+      case 'added member': {
+        const machine = /\/\/n(\d+):/.exec(String(line['added-peer-peer-urls']))?.[1];
+        return membership.locate(hexId(line['added-peer-id']), Number(machine ?? 0));
+      }
+      case 'removed member':
+        return membership.advance(hexId(line['removed-remote-peer-id']), 'removed');
+      case 'ready to serve client requests':
+        this.serves = true;
+        return;
+      case 'compact tree index':
+      case 'finished scheduled compaction':
+        this.isCompacting = message === 'compact tree index';
+        return;
+      case 'starting auto periodic compaction':
+      case 'starting auto revision compaction':
+        return world.onInternalRequest(number, { kind: 'compact', compact: { revision: Number(line['revision']) } });
+      case 'saved snapshot':
+      case 'saved snapshot to disk':
+        world.facts.snapshotsSaved++;
+        this.trace(Kind.snapshotSaved, Number(line['snapshot-index']), this.term);
+        return world.onTrigger('snapshotSaved', number);
+      case 'applied snapshot':
+        world.facts.snapshotsInstalled++;
+        this.trace(Kind.snapshotInstalled, Number(line['incoming-leader-snapshot-index']), this.term, 0);
+        return world.onTrigger('snapshotInstalled', number);
+      case 'Recovering from snapshot backend':
+        world.facts.snapshotsFoundAtBoot++;
+        return;
+      default:
+        if (line['logger'] === 'raft') this.onRaftLine(message);
+    }
+  }
+
+  /** The Raft library formats its lines as text. */
+  private onRaftLine(message: string): void {
+    const { world, membership, number } = this;
+    let match: RegExpExecArray | null;
+    if ((match = / became ([\w-]+) at term (\d+)/.exec(message)) !== null) {
+      const role = match[1] === 'pre-candidate' ? 'preCandidate' : (match[1] as RoleName);
+      this.setRole(role, Number(match[2]), role === 'leader' ? number : 0);
+    } else if ((match = / (?:elected leader|changed leader from \w+ to) (\w+) at term/.exec(message)) !== null) {
+      this.setRole(this.role, this.term, membership.machineOf(hexId(match[1])));
+    } else if ((match = /^newRaft .* commit: (\d+), applied: (\d+), lastindex: (\d+)/.exec(message)) !== null) {
+      this.ready = true;
+      this.recoveredCommit = Number(match[1]);
+      this.trace(Kind.recovered, Number(match[3]), this.recoveredCommit, 0, Number(match[2]));
+      this.traceRole();
+      world.onTrigger('start', number);
+    } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {
+      for (const id of decimalIds(match[1])) membership.advance(id, 'voter');
+      for (const id of decimalIds(match[2])) membership.advance(id, 'learner');
+      if (this.ready) world.onTrigger('change', number);
+    } else if (message.includes(' cast MsgVote for ')) world.onTrigger('vote', number);
+  }
+
+  private setRole(role: RoleName, term: number, leader: number): void {
+    const { world, number, role: before } = this;
+    if (role === before && term === this.term && leader === this.leader) return;
+    [this.role, this.term, this.leader] = [role, term, leader];
+    if (this.ready) this.traceRole();
+    if (role === 'candidate') world.facts.becameCandidate(number, term);
+    if (before === 'leader' && role !== 'leader') world.facts.stepDowns++;
+    if (before === 'leader' || role !== 'leader') return;
+    world.facts.becameLeader(term);
+    world.onTrigger('lead', number);
+  }
+
+  private traceRole(): void {
+    const isLearner = this.role === 'follower' && this.world.roster.learners.includes(this.number);
+    this.trace(Kind.role, roleNames.indexOf(isLearner ? 'learner' : this.role), this.term, this.leader);
+  }
+
+  private trace(kind: number, ...values: [number, number, number?, number?]): void {
+    this.world.trace.add(kind, this.number, this.host.machine.cause, ...values);
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * The cluster's membership, as its members log it, and the translation between machine numbers and etcd's 64-bit
+ * member ids.
+ *
+ * Members apply a change at different times, and again when they replay their log. The lines still add up to the
+ * newest membership, because an id only ever moves forward: learner, voter, removed.
+ */
+import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import type { World } from '../world.ts';
+
+const stages = ['unknown', 'learner', 'voter', 'removed'] as const;
+type Stage = (typeof stages)[number];
+
+interface KnownMember {
+  /** The machine that its first peer URL names, or 0 while that is unknown. */
+  machine: number;
+  stage: Stage;
+}
+
+/** The members of one run, past and present. */
+export class Membership {
+  private readonly world: World;
+  private readonly members = new Map<bigint, KnownMember>();
+  private changes = 0;
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  /** Returns the machine of a member, or 0 if it is unknown. */
+  machineOf(id: bigint): number {
+    return this.members.get(id)?.machine ?? 0;
+  }
+
+  /** Returns the id of a machine's newest member. A machine that never had one gets an id that does not exist. */
+  idOf(machine: number): bigint {
+    return [...this.members].findLast(([, each]) => each.machine === machine)?.[0] ?? BigInt(machine);
+  }
+
+  /** Records the machine of a member. Only the first call for an id counts. */
+  locate(id: bigint, machine: number): void {
+    const member = this.known(id);
+    if (member.machine !== 0) return;
+    member.machine = machine;
+    this.updateRoster();
+  }
+
+  /** Records that some member has applied a change. */
+  advance(id: bigint, stage: Stage): void {
+    const member = this.known(id);
+    if (stages.indexOf(stage) <= stages.indexOf(member.stage)) return;
+    member.stage = stage;
+    this.updateRoster();
+  }
+
+  /** Scenarios name a member by its machine's number, which is also its id in detcd's own etcd. */
+  withIds(request: ClientRequest): ClientRequest {
+    const idOf = (given: bigint): bigint => (this.members.has(given) ? given : this.idOfNumber(given));
+    switch (request.kind) {
+      case 'member_remove':
+        return { ...request, member_remove: { ID: idOf(request.member_remove.ID) } };
+      case 'member_promote':
+        return { ...request, member_promote: { ID: idOf(request.member_promote.ID) } };
+      case 'member_update':
+        return { ...request, member_update: { ...request.member_update, ID: idOf(request.member_update.ID) } };
+      case 'move_leader':
+        return { ...request, move_leader: { targetID: idOf(request.move_leader.targetID) } };
+      case 'alarm':
+        return { ...request, alarm: { ...request.alarm, memberID: idOf(request.alarm.memberID ?? 0n) } };
+      default:
+        return request;
+    }
+  }
+
+  private idOfNumber(given: bigint): bigint {
+    return given > 0n && given <= BigInt(Number.MAX_SAFE_INTEGER) ? this.idOf(Number(given)) : given;
+  }
+
+  private known(id: bigint): KnownMember {
+    const member = this.members.get(id) ?? { machine: 0, stage: 'unknown' };
+    this.members.set(id, member);
+    return member;
+  }
+
+  private updateRoster(): void {
+    const { roster, options } = this.world;
+    // The initial members are voters from the start, although they are added one by one.
+    const byMachine = new Map<number, Stage>(Array.from({ length: options.members }, (_, i) => [i + 1, 'voter']));
+    for (const { machine, stage } of this.members.values())
+      if (machine > 0 && stage !== 'unknown') byMachine.set(machine, stage);
+    const members = [...byMachine]
+      .filter(([, stage]) => stage !== 'removed')
+      .map(([id, stage]) => ({ id, isLearner: stage === 'learner' }));
+    roster.learn(members, options.members + ++this.changes);
+  }
+}

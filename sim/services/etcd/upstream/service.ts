@@ -1,0 +1,122 @@
+/**
+ * `etcd({ version })`: upstream etcd in place of detcd's own. The clients, the nemesis, the recovery phase and the
+ * history checkers are the same. What needs the internals of detcd's own etcd is reported as not applicable: a
+ * check in the verdict, and a fault or a setting as a warning.
+ */
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { UsageError } from '../../../base/usage_error.ts';
+import type { AnyAction } from '../../../faults/fault.ts';
+import type { CheckReport, ServiceContext } from '../../../run/service.ts';
+import type { World } from '../../../run/world.ts';
+import { startPreemptions } from '../../../runtimes/go/preemption.ts';
+import type { CheckResult } from '../../../trace/violation.ts';
+import { createInstance, type EtcdInstance } from '../instance.ts';
+import { invariantGuarantees, type InvariantName } from '../invariants.ts';
+import { type EtcdOptions, whyOptionsNotOnUpstream } from '../service.ts';
+import type { WorldOptions } from '../world.ts';
+import { UpstreamCluster } from './cluster.ts';
+import { upstreamFailpoints } from './failpoints.ts';
+import { hasSetting } from './flags.ts';
+import { UpstreamInspector } from './inspector.ts';
+import { findVersion } from './versions.ts';
+
+/** The invariants that can be checked from outside the members. */
+const observable: readonly InvariantName[] = [
+  'electionSafety',
+  'logMatching',
+  'leaderCompleteness',
+  'equalHashes',
+  'noPanic',
+  'attempts',
+  'resumedWatches',
+];
+const internalIds: ReadonlySet<string> = new Set(
+  Object.entries(invariantGuarantees).flatMap(([name, { id }]) => (observable.includes(name as InvariantName) ? [] : id)),
+);
+
+const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
+const needsHistory = msg('upstream/needs-history', 'the calls that programs make to upstream etcd are not recorded');
+const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
+
+/** Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not apply. */
+export function createUpstreamInstance(
+  context: ServiceContext,
+  options: EtcdOptions,
+  worldOptions: WorldOptions,
+): EtcdInstance {
+  const { world, injector, parameters, machines } = context;
+  checkApplicable(context, options);
+  const initial = [parameters.etcd ?? options.version ?? []].flat();
+  const { upgrades = [], triggeredFaults } = options;
+  const releases = [...initial, ...upgrades].map(findVersion);
+  const hasFlag = (setting: string): boolean => releases.every((release) => hasSetting(release, setting));
+  const knobs = Object.entries(worldOptions.knobs ?? {});
+  const chosen = [...Object.keys(worldOptions.member ?? {}), ...(options.knobs === 'drawn' ? [] : knobs.map(([name]) => name))];
+  for (const setting of chosen.filter((each) => !hasFlag(each)))
+    world.warn(
+      msg('upstream/no-flag', 'the setting {setting} is not applicable: this version of upstream etcd has no flag for it', { setting }),
+    );
+  const cluster = new UpstreamCluster(
+    world,
+    injector,
+    { ...worldOptions, knobs: Object.fromEntries(knobs.filter(([name]) => hasFlag(name))) },
+    (machine) => [...new Set([initial[Math.min(machine, initial.length) - 1] as string, ...upgrades])],
+  );
+  const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
+  const inspector = new UpstreamInspector(cluster, hasPrograms);
+  const instance = createInstance(cluster, triggeredFaults === true, inspector);
+  const noChecks: CheckReport = { checks: [], violations: [] };
+  return {
+    ...instance,
+    recordedOptions: { ...instance.recordedOptions, ...(parameters.etcd !== undefined && { etcd: parameters.etcd }) },
+    isReady: () => cluster.members.every((number) => cluster.processes[number - 1]?.serves === true),
+    vetoes: (action) => vetoes(world, action),
+    startFaults(createNemesis) {
+      instance.startFaults?.(createNemesis);
+      if (triggeredFaults !== false) startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
+    },
+    checkHistory() {
+      const report = instance.checkHistory?.() ?? noChecks;
+      // A checker would blame etcd for the writes that it does not know of.
+      return hasPrograms ? { ...noChecks, checks: report.checks.map((each) => notApplicable(each, needsHistory)) } : report;
+    },
+    report() {
+      const report = instance.report?.() ?? noChecks;
+      const checks = report.checks.map((check) => {
+        if (check.id === 'etcd/convergence' && inspector.isLockedOut) return notApplicable(check, needsRoot);
+        return check.status === 'not exercised' && internalIds.has(check.id) ? notApplicable(check, needsInternals) : check;
+      });
+      return { ...report, checks };
+    },
+  };
+}
+
+function checkApplicable({ name, parameters: { etcd, bugs = [] } }: ServiceContext, options: EtcdOptions): void {
+  const { upgrades: _, ...own } = options;
+  const reason =
+    bugs.length > 0
+      ? "injected bugs exist only in detcd's own etcd"
+      : whyOptionsNotOnUpstream(etcd === undefined ? own : options);
+  if (reason !== null) throw new UsageError(`machines.${name} is not applicable to upstream etcd: ${reason}.`);
+}
+
+function notApplicable({ id, guarantee }: CheckResult, detail: StructuredMessage): CheckResult {
+  return { id, guarantee, status: 'not applicable', detail };
+}
+
+/** Refuses a fault that needs the internals of detcd's own etcd, and warns that it was not injected. */
+function vetoes(world: World, action: AnyAction): boolean {
+  const { kind, only, site } = action as AnyAction & { readonly only?: unknown; readonly site?: string };
+  if (only !== undefined || kind === 'repeat' || kind === 'forge')
+    world.warn(
+      msg('upstream/no-message-faults', 'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams'),
+    );
+  else if (kind === 'failpoint' && !upstreamFailpoints.has(site ?? ''))
+    world.warn(
+      msg('upstream/no-failpoint', 'the failpoint {site} is not applicable: no I/O of upstream etcd reveals it', { site: site ?? '' }),
+    );
+  else if (kind === 'switchBug')
+    world.warn(msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd'));
+  else return false;
+  return true;
+}
