@@ -5,6 +5,8 @@ import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './etcd/index.ts';
 import { comparingLessons } from './models/failover.ts';
 import { modelScenarios } from './models/index.ts';
+import { leaderRemovesItself } from './upstream/leader_removes_itself.ts';
+import { upstreamUpgrade } from './upstream/upgrade.ts';
 
 export { catalogue };
 
@@ -26,6 +28,9 @@ export const unlisted: readonly CompleteScenario[] = [
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
+/** Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to fail. */
+const upstreamScenarios: readonly CompleteScenario[] = [upstreamUpgrade, leaderRemovesItself];
+
 /**
  * Returns the built-in scenario with this name (see `detcd list`), or undefined if there is none.
  *
@@ -35,5 +40,5 @@ export const unlisted: readonly CompleteScenario[] = [
  * console.log(findScenario('hung-leader')?.description);
  */
 export function findScenario(name: string): CompleteScenario | undefined {
-  return [...allScenarios, ...unlisted].find((scenario) => scenario.name === name);
+  return [...allScenarios, ...unlisted, ...upstreamScenarios].find((scenario) => scenario.name === name);
 }

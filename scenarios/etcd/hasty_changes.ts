@@ -43,7 +43,7 @@ function* twoChanges(nemesis: EtcdNemesis, leader: number, successor: number): S
     const via = position === 0 || nemesis.leader() === 0 ? leader : nemesis.leader();
     // Do not let the leader of a two-voter cluster remove itself. It may exit before the other voter learns
     // that the removal was committed. That voter would then wait forever for the removed member's vote, as it
-    // does in real etcd.
+    // does in upstream etcd (see the scenario `leader-removes-itself`).
     const voters = nemesis.members.filter((each) => !nemesis.isLearner(each));
     if (member === via && voters.length <= 2) break;
     nemesis.sendAdmin(grows ? addition : 'removeMember', member, via);

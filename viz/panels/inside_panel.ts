@@ -71,6 +71,7 @@ function whyNotInspectable({ options, lanes }: RunInfo): string | null {
   const { imported, source } = options;
   if (imported !== undefined && imported.length > 0)
     return t`This run started on imported directories, which the trace does not contain.`;
+  if (options.etcd !== undefined) return t`The members of upstream etcd cannot be inspected.`;
   if (source !== undefined)
     return t`This run uses a scenario file, ${source.file}, that the viewer does not have.`;
   if (workerClass() === undefined)

@@ -141,7 +141,7 @@ export class UpstreamMember implements MemberState {
     } else if ((match = /^newRaft .* commit: (\d+), applied: (\d+), lastindex: (\d+)/.exec(message)) !== null) {
       this.ready = true;
       this.recoveredCommit = Number(match[1]);
-      this.trace(Kind.recovered, Number(match[3]), this.recoveredCommit, 0, Number(match[2]));
+      this.trace(Kind.recovered, Number(match[3]) - Number(match[2]), this.recoveredCommit, 0, Number(match[2]));
       this.traceRole();
       world.onTrigger('start', number);
     } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {
