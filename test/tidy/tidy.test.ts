@@ -9,6 +9,7 @@ const nodeOnly = [
   'core/serve/',
   'sim/runtimes/node/',
   'sim/services/etcd/gateway/',
+  'sim/services/postgres/',
   'sim/services/redis/',
   'sim/api/',
 ];
