@@ -124,7 +124,7 @@ export default defineConfig(({ mode }) => ({
             // `minShareCount` keeps code that only a few commands need out of the shared chunk.
             {
               name: 'simulator',
-              test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/gateway)\/))/,
+              test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
               priority: 1,
               minShareCount: 7,
             },

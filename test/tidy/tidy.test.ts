@@ -10,6 +10,7 @@ const nodeOnly = [
   'sim/runtimes/go/',
   'sim/runtimes/node/',
   'sim/services/etcd/gateway/',
+  'sim/services/etcd/upstream/',
   'sim/services/postgres/',
   'sim/services/redis/',
   'sim/api/',

@@ -43,7 +43,6 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly faultContext: EtcdFaultContext;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
-  private exitsSeen = 0;
 
   /** `versionsOf` returns the versions that a machine can run. It starts with the first. */
   constructor(
@@ -75,10 +74,12 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     }
     for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
     shared.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
-    shared.observe(() => this.check());
+    shared.observe(() => {
+      if (this.hasNewViolations) this.traceViolations();
+    });
   }
 
-  // --- Starting members, and watching them exit
+  // --- Starting members
 
   private createRuntime(version: string): Runtime {
     const { world } = this;
@@ -89,6 +90,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
       mayFail: true,
+      onExit: ({ machine: { number } }, code, crash) => {
+        if (!this.copies.isDamaged(number)) this.process(number).onExit(code, crash);
+      },
     });
     return {
       name: runtime.name,
@@ -108,16 +112,6 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     // The flag discards uncommitted entries, which could include acknowledged writes once the member has led.
     const isForced = options.imported?.length === 1 && facts.elections === 0;
     return [...memberFlags(number, initial, false), ...(isForced ? ['--force-new-cluster'] : [])];
-  }
-
-  private check(): void {
-    const { exits } = this.world.shared;
-    for (; this.exitsSeen < exits.length; this.exitsSeen++) {
-      const { machine: name, code } = exits[this.exitsSeen] as (typeof exits)[number];
-      const machine = this.processes.find(({ number }) => this.world.shared.nameOf(number) === name);
-      machine?.onExit(code, this.copies.isDamaged(machine.number));
-    }
-    if (this.hasNewViolations) this.traceViolations();
   }
 
   /** Handles the timers of the clients. Everything else reaches them through their sockets. */

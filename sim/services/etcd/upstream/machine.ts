@@ -6,6 +6,7 @@ import { nsPerSecond } from '../../../../core/limits.ts';
 import { FailpointCrash } from '../../../../core/ports.ts';
 import type { ProcessHost } from '../../../run/process.ts';
 import { ProcessMachine } from '../../../run/process_machine.ts';
+import type { GoCrash } from '../../../runtimes/go/output.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
 import type { CrashOutcome } from '../../../world/disk/disk.ts';
 import { ArmedFailpoints } from '../failpoints.ts';
@@ -74,7 +75,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     if (member === null) return;
     if (kind === 'log') {
       const line = parseLine(text);
-      if (line === null) return member.onOutput(text);
+      if (line === null) return;
       member.onLine(line);
       this.passFailpoints(sitesAtLog(line.msg));
     } else if (kind === 'sync' || kind === 'synced') {
@@ -95,15 +96,15 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     }
   }
 
-  /** Called after the process has exited by itself. `isDamaged` tells whether a disk fault excuses that. */
-  onExit(code: number, isDamaged: boolean): void {
+  /** Called when the process is about to exit by itself, unless a disk fault excuses that. */
+  onExit(code: number, crash: GoCrash | null): void {
     const { world, number, latest } = this;
-    if (isDamaged || !world.roster.members.includes(number)) return;
-    const failure = latest?.failure ?? `exit code ${code}`;
+    if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
+    const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
     if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
-      this.scheduleBoot(nsPerSecond);
-    else world.invariants.onPanic(number, failure);
+      world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
+    else world.invariants.onPanic(number, crash?.stack[0] === undefined ? failure : `${failure}, at ${crash.stack[0]}`);
   }
 
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {

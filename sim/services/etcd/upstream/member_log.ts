@@ -79,11 +79,6 @@ export class UpstreamMember implements MemberState {
     return this.host.machine.number;
   }
 
-  /** Handles output that is not a log line. */
-  onOutput(text: string): void {
-    if (/^(?:panic|fatal error): /.test(text)) this.failure ??= text.split('\n', 1).join('');
-  }
-
   onLine(line: LogFields): void {
     const { world, membership, number } = this;
     const { msg: message, level, error } = line;
