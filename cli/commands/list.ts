@@ -20,7 +20,10 @@ export function defineList(command: CliCommand): void {
     )
     .argument('[WORDS...]', 'for example: lease, or disk crash')
     .option('--verbose', 'describe every scenario')
-    .option('--etcd [VERSION]', 'list those that run on upstream etcd, and why the other etcd scenarios do not')
+    .option(
+      '--etcd [VERSION]',
+      'list those that run on upstream etcd, and why the other etcd scenarios do not',
+    )
     .json()
     .runs(list);
 }
@@ -32,7 +35,9 @@ function list(words: readonly string[], flags: ListFlags): number {
   });
   if (matches.length === 0)
     throw new UsageError(`detcd list: no scenario matches "${words.join(' ')}". \`detcd list\` shows all.`);
-  const applicable = matches.filter(({ notOnUpstream }) => flags.etcd === undefined || notOnUpstream === undefined);
+  const applicable = matches.filter(
+    ({ notOnUpstream }) => flags.etcd === undefined || notOnUpstream === undefined,
+  );
   if (flags.json === true) printJson(applicable);
   else {
     printNotApplicable(matches.filter((each) => each.group.startsWith('etcd') && !applicable.includes(each)));

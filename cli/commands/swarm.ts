@@ -236,7 +236,10 @@ function upstreamCatalogue(): CompleteScenario[] {
 
 function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): ChosenScenario[] {
   if (names.length === 0)
-    return (etcd === undefined ? catalogue : upstreamCatalogue()).map((scenario) => ({ scenario, own: null }));
+    return (etcd === undefined ? catalogue : upstreamCatalogue()).map((scenario) => ({
+      scenario,
+      own: null,
+    }));
   const chosen = names.map((path): ChosenScenario => {
     if (!namesFile(path)) return { scenario: scenarioNamed(path), own: null };
     const own = loadScenario(path);

@@ -47,7 +47,13 @@ export const forgedMessages: EtcdScenario = {
   name: 'forged-messages',
   description:
     'While leaders change, an attacker on the peer network replays recorded messages, whole or truncated, to any member. The attacker cannot create new messages.',
-  machines: { etcd: etcd({ members: 3, membersMin: 3, builtInOnly: 'it replays single Raft messages, which upstream sends within TCP streams' }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      membersMin: 3,
+      builtInOnly: 'it replays single Raft messages, which upstream sends within TCP streams',
+    }),
+  },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),

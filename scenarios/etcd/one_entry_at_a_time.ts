@@ -48,7 +48,15 @@ export const oneEntryAtATime: EtcdScenario = {
   name: 'one-entry-at-a-time',
   description:
     'Each append carries one entry over slow links, while successive leaders are left in a minority, lose their appends or crash.',
-  machines: { etcd: etcd({ members: 5, messageBytesMax: 1, snapshotCount: 100, catchUpEntries: 20, builtInOnly: 'it limits the size of appends, for which upstream has no flag' }) },
+  machines: {
+    etcd: etcd({
+      members: 5,
+      messageBytesMax: 1,
+      snapshotCount: 100,
+      catchUpEntries: 20,
+      builtInOnly: 'it limits the size of appends, for which upstream has no flag',
+    }),
+  },
   clients: 5,
   durationMs: 40_000,
   links: { delayMinNs: 10 * nsPerMs, delayMeanNs: 15 * nsPerMs },

@@ -56,7 +56,14 @@ export const oneKindOfMessage: EtcdScenario = {
   name: 'one-kind-of-message',
   description:
     'A few message types are dropped, delayed or duplicated while the leader is paused, receives nothing, transfers leadership or crashes.',
-  machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10, builtInOnly: 'it drops Raft messages by type, which upstream sends within TCP streams' }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      snapshotCount: 100,
+      catchUpEntries: 10,
+      builtInOnly: 'it drops Raft messages by type, which upstream sends within TCP streams',
+    }),
+  },
   clients: 6,
   durationMs: 25_000,
   workload: registers({ ...mixedRegisters, get: 60, pauseMeanMs: 30 }),

@@ -14,7 +14,12 @@ export const rollingUpgrade: EtcdScenario = {
   name: 'rolling-upgrade',
   description:
     'Members are stopped gracefully, upgraded one by one and later rolled back. The workload avoids the one behaviour that differs, so clients must see no difference.',
-  machines: { etcd: etcd({ members: 3, builtInOnly: 'its versions are injected bugs (upstream-upgrade has real ones)' }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      builtInOnly: 'its versions are injected bugs (upstream-upgrade has real ones)',
+    }),
+  },
   clients: 4,
   durationMs: 20_000,
   workload: registers({ ...mixedRegisters, anyCallsPer100: 0 }),

@@ -21,7 +21,13 @@ export const slowApply: EtcdScenario = {
   name: 'slow-apply',
   description:
     'Members apply one entry at a time, so a leader with a slow disk lags behind its commit index. Clients write to all members and renew newly granted leases.',
-  machines: { etcd: etcd({ members: 3, messageBytesMax: 1, builtInOnly: 'it limits the size of apply batches, for which upstream has no flag' }) },
+  machines: {
+    etcd: etcd({
+      members: 3,
+      messageBytesMax: 1,
+      builtInOnly: 'it limits the size of apply batches, for which upstream has no flag',
+    }),
+  },
   clients: 6,
   durationMs: 15_000,
   workload: roles(

@@ -9,7 +9,14 @@ export const v2Keys: EtcdScenario = {
   name: 'v2-keys',
   description:
     'Clients on the members’ machines write, compare and read a few nodes through the v2 API, some with short TTLs, while members lose power and leaders are partitioned.',
-  machines: { etcd: etcd({ members, snapshotCount: 30, catchUpEntries: 5, builtInOnly: 'it uses the v2 API, which etcd 3.6 removed' }) },
+  machines: {
+    etcd: etcd({
+      members,
+      snapshotCount: 30,
+      catchUpEntries: 5,
+      builtInOnly: 'it uses the v2 API, which etcd 3.6 removed',
+    }),
+  },
   clients: 3,
   durationMs: 20_000,
   workload: v2Traffic({ members, pauseMeanMs: 70, ttlPer100: 10 }),

@@ -42,7 +42,14 @@ export const v2Watches: EtcdScenario = {
   name: 'v2-watches',
   description:
     'Clients on the members’ machines watch through the v2 API, by long poll or stream, some too slowly for the 1,000-event history. Meanwhile other clients write, members lose power and leaders are partitioned.',
-  machines: { etcd: etcd({ members, snapshotCount: 120, catchUpEntries: 10, builtInOnly: 'it uses the v2 API, which etcd 3.6 removed' }) },
+  machines: {
+    etcd: etcd({
+      members,
+      snapshotCount: 120,
+      catchUpEntries: 10,
+      builtInOnly: 'it uses the v2 API, which etcd 3.6 removed',
+    }),
+  },
   clients: 8,
   durationMs: 15_000,
   workload: (client) => {

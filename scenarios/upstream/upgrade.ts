@@ -37,7 +37,10 @@ export const upstreamUpgrade: EtcdScenario = {
       yield* upgradeAll(nemesis, version);
       // A member refuses to start in a cluster that is two minor versions older. The leader raises the cluster
       // version once all members have the new one, and each member then migrates its storage within 4 s.
-      const isRaised = yield* nemesis.untilLog(new RegExp(`"updated cluster version".*"to":"${version}"`), 10_000);
+      const isRaised = yield* nemesis.untilLog(
+        new RegExp(`"updated cluster version".*"to":"${version}"`),
+        10_000,
+      );
       if (isRaised === null) return;
       nemesis.reached(reachedGoal(version));
       yield* nemesis.sleep(5000);

@@ -16,7 +16,11 @@ const put = (value: string): ClientRequest => ({ kind: 'put', put: { key, value:
 
 /** Runs `test` with a channel from a second machine to a member that has started. */
 function withChannel(
-  test: (channel: Channel, run: Run, send: (request: ClientRequest) => () => ClientResponse | null | undefined) => void,
+  test: (
+    channel: Channel,
+    run: Run,
+    send: (request: ClientRequest) => () => ClientResponse | null | undefined,
+  ) => void,
 ): void {
   const caller: Service = {
     kind: 'caller',
@@ -24,7 +28,10 @@ function withChannel(
     create: ({ spawn }) => ({ state: spawn({ name: 'idle', start: () => ({}) }) }),
   };
   const machines = { etcd: withGateway(etcd({ members: 1 })), caller };
-  const run = openRun({ scenario: completeScenario({ machines, nemesis: { faults: [] } }, 'a.ts'), seed: '1' });
+  const run = openRun({
+    scenario: completeScenario({ machines, nemesis: { faults: [] } }, 'a.ts'),
+    seed: '1',
+  });
   const wait = (ms: number): number => run.runUntil(run.nowNs + ms * nsPerMs);
   wait(3000);
   const channel = new Channel(run.world, 2);

@@ -14,7 +14,8 @@ import { project } from '../runtimes/node/project.ts';
 it('finds a release, a minor version and a checkout', () => {
   const checkout = project({
     'server/main.go': '',
-    'api/version/version.go': 'var (\n\tMinClusterVersion = "3.0.0"\n\tVersion           = "3.8.0-alpha.0"\n)',
+    'api/version/version.go':
+      'var (\n\tMinClusterVersion = "3.0.0"\n\tVersion           = "3.8.0-alpha.0"\n)',
   });
   expect(['v3.5.0', '3.6', checkout].map(findVersion)).toEqual([
     { program: 'go.etcd.io/etcd/server/v3@v3.5.0', minor: 5, patch: 0 },
@@ -65,7 +66,9 @@ it('refuses the scenarios and the injected bugs that need the built-in etcd', ()
     ['upstream-upgrade', []],
     ['calm-days', ['partial-txn']],
   ] as const)
-    expect(() => runScenario({ scenario: scenarioNamed(name), seed: '1', bugs, etcd: '3.6' })).toThrow(/not applicable/);
+    expect(() => runScenario({ scenario: scenarioNamed(name), seed: '1', bugs, etcd: '3.6' })).toThrow(
+      /not applicable/,
+    );
 });
 
 it('keeps the version in the reproduce command', () => {

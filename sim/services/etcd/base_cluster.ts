@@ -36,7 +36,12 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   readonly expected: TracedViolation[] = [];
   private violationsSeen = 0;
 
-  constructor(world: World, injector: FaultInjector, processes: readonly Machine[], transport: ClientTransport) {
+  constructor(
+    world: World,
+    injector: FaultInjector,
+    processes: readonly Machine[],
+    transport: ClientTransport,
+  ) {
     const { shared, options, invariants } = world;
     this.injector = injector;
     this.world = world;

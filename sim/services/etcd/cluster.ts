@@ -213,5 +213,4 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     }
     return null;
   }
-
 }

@@ -103,4 +103,3 @@ export class ClusterFaultContext implements EtcdFaultContext {
     return call;
   }
 }
-

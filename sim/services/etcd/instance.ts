@@ -43,7 +43,11 @@ export interface ClusterInspector extends RecoveryChecks {
 }
 
 /** Returns the hooks that both implementations of etcd have. */
-export function createInstance(cluster: BaseCluster, triggeredFaults: boolean, inspector: ClusterInspector): EtcdInstance {
+export function createInstance(
+  cluster: BaseCluster,
+  triggeredFaults: boolean,
+  inspector: ClusterInspector,
+): EtcdInstance {
   const { world, copies } = cluster;
   const { knobs = {}, imported } = world.options;
   const records = imported?.map(recordOf);

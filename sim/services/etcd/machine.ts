@@ -57,4 +57,3 @@ export function adminRequest(request: ClusterRequest, member: number): ClientReq
       return { kind: 'move_leader', move_leader: { targetID: ID } };
   }
 }
-

@@ -66,7 +66,8 @@ export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdVerbs> {
 
 function createVerbs(cluster: BaseCluster, nemesis: Nemesis): EtcdVerbs {
   const { random } = nemesis;
-  const processOf = (member: MachineRef) => machineAt(cluster.world, cluster.processes, nemesis.machine(member));
+  const processOf = (member: MachineRef) =>
+    machineAt(cluster.world, cluster.processes, nemesis.machine(member));
   const verbs: EtcdVerbs = {
     ...faultVerbs,
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer

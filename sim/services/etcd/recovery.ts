@@ -94,7 +94,13 @@ export class Recovery {
     waitForPendingCalls(cluster);
     const { stalled = null, waiting = [] } = this.quorumStall ?? this.explained(probe(cluster)) ?? {};
     if (cluster.violations.length > 0) {
-      this.result = { checked: false, stalled: null, waiting, diverged: null, lost: cluster.copies.lostMembers() };
+      this.result = {
+        checked: false,
+        stalled: null,
+        waiting,
+        diverged: null,
+        lost: cluster.copies.lostMembers(),
+      };
       return;
     }
     const diverged = checks.awaitConvergence();
@@ -232,7 +238,11 @@ function probe(cluster: BaseCluster): StructuredMessage | null {
 }
 
 /** Checks that a client can complete a write and read these keys. */
-function probeWithClient(cluster: BaseCluster, keys: readonly string[], when: StructuredMessage): StructuredMessage | null {
+function probeWithClient(
+  cluster: BaseCluster,
+  keys: readonly string[],
+  when: StructuredMessage,
+): StructuredMessage | null {
   const [client] = cluster.clients;
   if (client === undefined) return msg('progress/no-client', 'there is no client');
   const { scheduler } = cluster.world;
@@ -329,7 +339,8 @@ export function receivedRevision({ request, responses }: RecordedWatch): number 
   return responses
     .slice(1)
     .reduce(
-      (most, { response: { events, header } }) => Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision),
+      (most, { response: { events, header } }) =>
+        Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision),
       start === 0 ? created.header.revision : start - 1,
     );
 }

@@ -184,7 +184,11 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
 }
 
 /** Creates a cluster of upstream etcd for one run. */
-export type UpstreamFactory = (context: ServiceContext, options: EtcdOptions, world: WorldOptions) => EtcdInstance;
+export type UpstreamFactory = (
+  context: ServiceContext,
+  options: EtcdOptions,
+  world: WorldOptions,
+) => EtcdInstance;
 
 let createUpstream: UpstreamFactory = () => {
   throw new UsageError('upstream etcd runs only in Node, with Go installed: use the `detcd` command.');
@@ -198,11 +202,17 @@ export function setUpstreamFactory(factory: UpstreamFactory): void {
 /** Returns why `--etcd` does not apply to a scenario, or null if it does. */
 export function whyNotOnUpstream({ machines }: Pick<CompleteScenario, 'machines'>): string | null {
   const service = Object.values(machines).find(isEtcdService);
-  return service === undefined ? 'it has no etcd() among its machines' : whyOptionsNotOnUpstream((service as EtcdService).options);
+  return service === undefined
+    ? 'it has no etcd() among its machines'
+    : whyOptionsNotOnUpstream((service as EtcdService).options);
 }
 
 /** Like `whyNotOnUpstream`, for the options of `etcd()`. */
-export function whyOptionsNotOnUpstream({ builtInOnly, sparesTakeOver, upgrades }: EtcdOptions): string | null {
+export function whyOptionsNotOnUpstream({
+  builtInOnly,
+  sparesTakeOver,
+  upgrades,
+}: EtcdOptions): string | null {
   if (builtInOnly !== undefined) return builtInOnly;
   if (sparesTakeOver === true) return 'it moves an address from one machine to another';
   return upgrades === undefined ? null : 'it names its own versions';
@@ -230,7 +240,9 @@ export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
 export function clusterOf(run: Pick<Run, 'world'>): Cluster {
   const cluster = findCluster(run);
   if (cluster === null)
-    throw new UsageError("this operation needs a scenario that has etcd() among its machines, and it cannot inspect upstream etcd.");
+    throw new UsageError(
+      'this operation needs a scenario that has etcd() among its machines, and it cannot inspect upstream etcd.',
+    );
   return cluster;
 }
 

@@ -2,7 +2,12 @@
  * etcd's API over gRPC, from one machine or client to the members. A channel keeps one connection to each
  * member, and replaces it once it has failed.
  */
-import { errorFromMessage, type ErrorResponse, type GrpcCode, grpcCodes } from '../../../../core/api/errors.ts';
+import {
+  errorFromMessage,
+  type ErrorResponse,
+  type GrpcCode,
+  grpcCodes,
+} from '../../../../core/api/errors.ts';
 import { type ClientRequest, type ClientResponse, watchRpc } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import {
@@ -30,7 +35,11 @@ const connectTimeoutNs = 1000 * nsPerMs;
 /** An idle watch notices within 4 s that its member has lost power. */
 const keepAlive: KeepAlive = { idleSeconds: 2, intervalSeconds: 1, probes: 2 };
 
-const connectionLost: ErrorResponse = { kind: 'error', code: grpcCodes.UNAVAILABLE, message: 'connection lost' };
+const connectionLost: ErrorResponse = {
+  kind: 'error',
+  code: grpcCodes.UNAVAILABLE,
+  message: 'connection lost',
+};
 
 /** Options of one call. */
 export interface ChannelCall {

@@ -61,7 +61,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.faultContext = this.createFaultContext();
     transport.clientAt = (endpoint) => this.client(endpoint);
     world.v2.sender = world.v2Watches.opener = () => {
-      throw new UsageError('client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.');
+      throw new UsageError(
+        'client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.',
+      );
     };
     const runtimes = new Map<string, Runtime>();
     for (const machine of machines) {
@@ -83,7 +85,11 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   private createRuntime(version: string): Runtime {
     const { world } = this;
-    const settings = settingFlags(findVersion(version), world.options.member ?? {}, world.options.knobs ?? {});
+    const settings = settingFlags(
+      findVersion(version),
+      world.options.member ?? {},
+      world.options.knobs ?? {},
+    );
     const runtime: Runtime = new GoRuntime(world.shared, {
       build: buildEtcd(version),
       args: (host) => [...this.placementFlags(host), ...settings],
@@ -141,7 +147,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const cause = shared.addEvent('note', `n${via} receives a linearizable read`);
     this.request(via, { kind: 'range', range: { key: fromText(key) } }, cause, (response) => {
       // etcd checks permissions only after a quorum has confirmed the read.
-      if (response !== null) admin.onResponse(call, needsCredentials(response) ? { kind: 'range' } : response);
+      if (response !== null)
+        admin.onResponse(call, needsCredentials(response) ? { kind: 'range' } : response);
     });
     return call;
   }
@@ -161,7 +168,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       changeCluster: (via, request, member, cause) => {
         const call = admin.allocate();
         this.request(via, adminRequest(request, member), cause, (response) => {
-          if (response !== null) shared.addEvent('note', `n${via} responds: ${admin.onResponse(call, response)}`);
+          if (response !== null)
+            shared.addEvent('note', `n${via} responds: ${admin.onResponse(call, response)}`);
         });
       },
       flood: (member, count, cause) => {

@@ -65,7 +65,11 @@ export function settingFlags(release: Release, settings: MemberSettings, knobs: 
   if (gates.length > 0) args.push(`--feature-gates=${gates.join(',')}`);
   if (autoCompaction.mode === 'off') return args;
   const retention = autoCompaction.mode === 'periodic' ? `${autoCompaction.ms}ms` : autoCompaction.revisions;
-  return [...args, `--auto-compaction-mode=${autoCompaction.mode}`, `--auto-compaction-retention=${retention}`];
+  return [
+    ...args,
+    `--auto-compaction-mode=${autoCompaction.mode}`,
+    `--auto-compaction-retention=${retention}`,
+  ];
 }
 
 const peerUrlOf = (machine: number): string => `http://n${machine}:2380`;

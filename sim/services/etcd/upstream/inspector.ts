@@ -68,14 +68,16 @@ export class UpstreamInspector implements ClusterInspector {
     if (!mirrorsKeys) return;
     this.setMirror(0, []);
     cluster.world.shared.observe(() => {
-      for (const machine of cluster.processes) if (machine.serves && !this.followed.has(machine)) this.follow(machine);
+      for (const machine of cluster.processes)
+        if (machine.serves && !this.followed.has(machine)) this.follow(machine);
     });
   }
 
   // --- Reading the keys
 
   readKeys(): readonly KeyValue[] {
-    if (this.mirror !== null && !this.isLockedOut) return [...this.mirror.pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+    if (this.mirror !== null && !this.isLockedOut)
+      return [...this.mirror.pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     throw new UsageError(
       "keys() is not applicable here: upstream etcd's keys can be read only while auth is disabled, and without programs only in `check`. Read them with a client.",
     );
@@ -120,13 +122,20 @@ export class UpstreamInspector implements ClusterInspector {
       const { member, latest } = this.cluster.processes[number - 1] as UpstreamMachine;
       const name = `n${number}`;
       return member === null
-        ? msg('upstream/member-down', '{member} is down: {reason}', { member: name, reason: latest?.failure ?? '-' })
-        : msg('upstream/member-state', '{member} is {role} in term {term}, and has committed {index} entries', {
+        ? msg('upstream/member-down', '{member} is down: {reason}', {
             member: name,
-            role: member.role,
-            term: member.term,
-            index: member.commitIndex,
-          });
+            reason: latest?.failure ?? '-',
+          })
+        : msg(
+            'upstream/member-state',
+            '{member} is {role} in term {term}, and has committed {index} entries',
+            {
+              member: name,
+              role: member.role,
+              term: member.term,
+              index: member.commitIndex,
+            },
+          );
     });
   }
 
@@ -155,7 +164,9 @@ export class UpstreamInspector implements ClusterInspector {
     );
     const down = machines.find(({ isUp }) => !isUp);
     if (down !== undefined)
-      return { description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }) };
+      return {
+        description: msg('convergence/member-down', '{member} is not running', { member: `n${down.number}` }),
+      };
     try {
       return this.compareMembers(machines);
     } catch (error) {
@@ -163,7 +174,12 @@ export class UpstreamInspector implements ClusterInspector {
       const { member, message: reason, response } = error;
       this.isLockedOut = needsCredentials(response);
       if (this.isLockedOut) return null;
-      return { description: msg('upstream/no-reply', '{member} does not report its state: {reason}', { member, reason }) };
+      return {
+        description: msg('upstream/no-reply', '{member} does not report its state: {reason}', {
+          member,
+          reason,
+        }),
+      };
     }
   }
 
@@ -182,7 +198,11 @@ export class UpstreamInspector implements ClusterInspector {
         };
       if (raftIndex !== appliedIndex)
         return {
-          description: msg('convergence/unapplied-entries', '{member} has not applied all committed entries', { member }),
+          description: msg(
+            'convergence/unapplied-entries',
+            '{member} has not applied all committed entries',
+            { member },
+          ),
         };
     }
     const { revision } = first.header;
@@ -218,7 +238,15 @@ export class UpstreamInspector implements ClusterInspector {
       const description = msg(
         'upstream/hash-differs',
         'at revision {revision}, {member} has the hash {hash} (compacted up to {compacted}), but {other} has {otherHash} ({otherCompacted})',
-        { revision, member, hash, compacted, other: other.member, otherHash: other.hash, otherCompacted: other.compact_revision },
+        {
+          revision,
+          member,
+          hash,
+          compacted,
+          other: other.member,
+          otherHash: other.hash,
+          otherCompacted: other.compact_revision,
+        },
       );
       return { description, isCorruption: true };
     }
@@ -232,7 +260,9 @@ export class UpstreamInspector implements ClusterInspector {
         const { request } = watch;
         const received = request.filters?.includes('NOPUT') === true ? null : receivedRevision(watch);
         const missing = kvs.find(
-          (kv) => kv.mod_revision > (received ?? Infinity) && inRange(kv.key, firstKeyOf(request), request.range_end),
+          (kv) =>
+            kv.mod_revision > (received ?? Infinity) &&
+            inRange(kv.key, firstKeyOf(request), request.range_end),
         );
         if (missing !== undefined) return { description: describeSilentWatch(watch, missing.mod_revision) };
       }
@@ -247,7 +277,8 @@ export class UpstreamInspector implements ClusterInspector {
   ): Reply<Kind>[] {
     const { cluster } = this;
     const responses = new Map<number, ClientResponse | null>();
-    for (const { number } of machines) cluster.request(number, request, -1, (each) => responses.set(number, each));
+    for (const { number } of machines)
+      cluster.request(number, request, -1, (each) => responses.set(number, each));
     const isDone = (): boolean => responses.size === machines.length;
     if (!isDone()) cluster.run(cluster.world.scheduler.nowNs + responseTimeoutNs, isDone);
     return machines.map(({ number }) => {

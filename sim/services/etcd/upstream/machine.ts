@@ -104,7 +104,11 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
     if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
       world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
-    else world.invariants.onPanic(number, crash?.stack[0] === undefined ? failure : `${failure}, at ${crash.stack[0]}`);
+    else
+      world.invariants.onPanic(
+        number,
+        crash?.stack[0] === undefined ? failure : `${failure}, at ${crash.stack[0]}`,
+      );
   }
 
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {

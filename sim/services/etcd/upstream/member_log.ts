@@ -67,7 +67,10 @@ export class UpstreamMember implements MemberState {
   get commitIndex(): number {
     const { traffic, number } = this;
     const isAlone = this.role === 'leader' && this.world.roster.voters.length === 1;
-    return Math.max(this.recoveredCommit, isAlone ? traffic.lastIndexOf(number) : traffic.commitIndexOf(number));
+    return Math.max(
+      this.recoveredCommit,
+      isAlone ? traffic.lastIndexOf(number) : traffic.commitIndexOf(number),
+    );
   }
 
   /** Applying is not visible from outside, so this is the commit index. */
@@ -106,7 +109,10 @@ export class UpstreamMember implements MemberState {
         return;
       case 'starting auto periodic compaction':
       case 'starting auto revision compaction':
-        return world.onInternalRequest(number, { kind: 'compact', compact: { revision: Number(line['revision']) } });
+        return world.onInternalRequest(number, {
+          kind: 'compact',
+          compact: { revision: Number(line['revision']) },
+        });
       case 'saved snapshot':
       case 'saved snapshot to disk':
         world.facts.snapshotsSaved++;
@@ -131,12 +137,22 @@ export class UpstreamMember implements MemberState {
     if ((match = / became ([\w-]+) at term (\d+)/.exec(message)) !== null) {
       const role = match[1] === 'pre-candidate' ? 'preCandidate' : (match[1] as RoleName);
       this.setRole(role, Number(match[2]), role === 'leader' ? number : 0);
-    } else if ((match = / (?:elected leader|changed leader from \w+ to) (\w+) at term/.exec(message)) !== null) {
+    } else if (
+      (match = / (?:elected leader|changed leader from \w+ to) (\w+) at term/.exec(message)) !== null
+    ) {
       this.setRole(this.role, this.term, membership.machineOf(hexId(match[1])));
-    } else if ((match = /^newRaft .* commit: (\d+), applied: (\d+), lastindex: (\d+)/.exec(message)) !== null) {
+    } else if (
+      (match = /^newRaft .* commit: (\d+), applied: (\d+), lastindex: (\d+)/.exec(message)) !== null
+    ) {
       this.ready = true;
       this.recoveredCommit = Number(match[1]);
-      this.trace(Kind.recovered, Number(match[3]) - Number(match[2]), this.recoveredCommit, 0, Number(match[2]));
+      this.trace(
+        Kind.recovered,
+        Number(match[3]) - Number(match[2]),
+        this.recoveredCommit,
+        0,
+        Number(match[2]),
+      );
       this.traceRole();
       world.onTrigger('start', number);
     } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {

@@ -62,7 +62,10 @@ export class Membership {
       case 'member_promote':
         return { ...request, member_promote: { ID: idOf(request.member_promote.ID) } };
       case 'member_update':
-        return { ...request, member_update: { ...request.member_update, ID: idOf(request.member_update.ID) } };
+        return {
+          ...request,
+          member_update: { ...request.member_update, ID: idOf(request.member_update.ID) },
+        };
       case 'move_leader':
         return { ...request, move_leader: { targetID: idOf(request.move_leader.targetID) } };
       case 'alarm':
@@ -85,7 +88,9 @@ export class Membership {
   private updateRoster(): void {
     const { roster, options } = this.world;
     // The initial members are voters from the start, although they are added one by one.
-    const byMachine = new Map<number, Stage>(Array.from({ length: options.members }, (_, i) => [i + 1, 'voter']));
+    const byMachine = new Map<number, Stage>(
+      Array.from({ length: options.members }, (_, i) => [i + 1, 'voter']),
+    );
     for (const { machine, stage } of this.members.values())
       if (machine > 0 && stage !== 'unknown') byMachine.set(machine, stage);
     const members = [...byMachine]

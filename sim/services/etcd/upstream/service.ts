@@ -31,11 +31,16 @@ const observable: readonly InvariantName[] = [
   'resumedWatches',
 ];
 const internalIds: ReadonlySet<string> = new Set(
-  Object.entries(invariantGuarantees).flatMap(([name, { id }]) => (observable.includes(name as InvariantName) ? [] : id)),
+  Object.entries(invariantGuarantees).flatMap(([name, { id }]) =>
+    observable.includes(name as InvariantName) ? [] : id,
+  ),
 );
 
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
-const needsHistory = msg('upstream/needs-history', 'the calls that programs make to upstream etcd are not recorded');
+const needsHistory = msg(
+  'upstream/needs-history',
+  'the calls that programs make to upstream etcd are not recorded',
+);
 const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
 
 /** Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not apply. */
@@ -51,10 +56,17 @@ export function createUpstreamInstance(
   const releases = [...initial, ...upgrades].map(findVersion);
   const hasFlag = (setting: string): boolean => releases.every((release) => hasSetting(release, setting));
   const knobs = Object.entries(worldOptions.knobs ?? {});
-  const chosen = [...Object.keys(worldOptions.member ?? {}), ...(options.knobs === 'drawn' ? [] : knobs.map(([name]) => name))];
+  const chosen = [
+    ...Object.keys(worldOptions.member ?? {}),
+    ...(options.knobs === 'drawn' ? [] : knobs.map(([name]) => name)),
+  ];
   for (const setting of chosen.filter((each) => !hasFlag(each)))
     world.warn(
-      msg('upstream/no-flag', 'the setting {setting} is not applicable: this version of upstream etcd has no flag for it', { setting }),
+      msg(
+        'upstream/no-flag',
+        'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
+        { setting },
+      ),
     );
   const cluster = new UpstreamCluster(
     world,
@@ -68,36 +80,48 @@ export function createUpstreamInstance(
   const noChecks: CheckReport = { checks: [], violations: [] };
   return {
     ...instance,
-    recordedOptions: { ...instance.recordedOptions, ...(parameters.etcd !== undefined && { etcd: parameters.etcd }) },
+    recordedOptions: {
+      ...instance.recordedOptions,
+      ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
+    },
     isReady: () => cluster.members.every((number) => cluster.processes[number - 1]?.serves === true),
     vetoes: (action) => vetoes(world, action),
     startFaults(createNemesis) {
       instance.startFaults?.(createNemesis);
-      if (triggeredFaults !== false) startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
+      if (triggeredFaults !== false)
+        startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
     },
     checkHistory() {
       const report = instance.checkHistory?.() ?? noChecks;
       // A checker would blame etcd for the writes that it does not know of.
-      return hasPrograms ? { ...noChecks, checks: report.checks.map((each) => notApplicable(each, needsHistory)) } : report;
+      return hasPrograms
+        ? { ...noChecks, checks: report.checks.map((each) => notApplicable(each, needsHistory)) }
+        : report;
     },
     report() {
       const report = instance.report?.() ?? noChecks;
       const checks = report.checks.map((check) => {
         if (check.id === 'etcd/convergence' && inspector.isLockedOut) return notApplicable(check, needsRoot);
-        return check.status === 'not exercised' && internalIds.has(check.id) ? notApplicable(check, needsInternals) : check;
+        return check.status === 'not exercised' && internalIds.has(check.id)
+          ? notApplicable(check, needsInternals)
+          : check;
       });
       return { ...report, checks };
     },
   };
 }
 
-function checkApplicable({ name, parameters: { etcd, bugs = [] } }: ServiceContext, options: EtcdOptions): void {
+function checkApplicable(
+  { name, parameters: { etcd, bugs = [] } }: ServiceContext,
+  options: EtcdOptions,
+): void {
   const { upgrades: _, ...own } = options;
   const reason =
     bugs.length > 0
       ? "injected bugs exist only in detcd's own etcd"
       : whyOptionsNotOnUpstream(etcd === undefined ? own : options);
-  if (reason !== null) throw new UsageError(`machines.${name} is not applicable to upstream etcd: ${reason}.`);
+  if (reason !== null)
+    throw new UsageError(`machines.${name} is not applicable to upstream etcd: ${reason}.`);
 }
 
 function notApplicable({ id, guarantee }: CheckResult, detail: StructuredMessage): CheckResult {
@@ -109,11 +133,18 @@ function vetoes(world: World, action: AnyAction): boolean {
   const { kind, only, site } = action as AnyAction & { readonly only?: unknown; readonly site?: string };
   if (only !== undefined || kind === 'repeat' || kind === 'forge')
     world.warn(
-      msg('upstream/no-message-faults', 'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams'),
+      msg(
+        'upstream/no-message-faults',
+        'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
+      ),
     );
   else if (kind === 'failpoint' && !upstreamFailpoints.has(site ?? ''))
     world.warn(
-      msg('upstream/no-failpoint', 'the failpoint {site} is not applicable: no I/O of upstream etcd reveals it', { site: site ?? '' }),
+      msg(
+        'upstream/no-failpoint',
+        'the failpoint {site} is not applicable: no I/O of upstream etcd reveals it',
+        { site: site ?? '' },
+      ),
     );
   else if (kind === 'switchBug')
     world.warn(msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd'));

@@ -22,7 +22,8 @@ const oldestMinor = 5;
 export function findVersion(given: string): EtcdVersion {
   const name = testedReleases.get(given.replace(/^v/, '')) ?? given;
   const release = /^v?(\d+\.\d+(?:\.\d+(?:-[\w.]+)?)?)$/.exec(name)?.[1];
-  const [program, number] = release === undefined ? readCheckout(given) : [`${serverModule}@v${release}`, release];
+  const [program, number] =
+    release === undefined ? readCheckout(given) : [`${serverModule}@v${release}`, release];
   const [major, minor = 0, patch] = number.split(/[.-]/, 3).map(Number);
   if (major !== 3 || minor < oldestMinor || patch === undefined)
     throw new UsageError(
