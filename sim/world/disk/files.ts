@@ -32,6 +32,9 @@ interface LazyWrite {
  * The bytes of one version of a file: the cached version or the durable one. The bytes of a block-aligned
  * `BytesOnDemand` write are not computed until some part of this version is read. Until then the write is
  * lazy: it can be overwritten by another lazy write, or copied to the other version, at no cost.
+ *
+ * The bytes beyond the buffer are zero. So a preallocated file, such as etcd's WAL of 64 MB, costs only as much
+ * memory and time as the part that was written.
  */
 class Content {
   private buffer: Uint8Array = nothing;
@@ -48,6 +51,23 @@ class Content {
     if (end > this.buffer.length) this.buffer = grown(this.buffer, end);
     if (this.lazy.size > 0) this.materialize();
     return this.buffer;
+  }
+
+  /** Returns the bytes [start, end) as far as the buffer has them. It is not a copy. */
+  private stored(start: number, end: number): Uint8Array {
+    return this.upTo(0).subarray(start, end);
+  }
+
+  /** Returns a copy of the bytes [start, end). */
+  slice(start: number, end: number): Uint8Array {
+    const bytes = new Uint8Array(Math.max(0, end - start));
+    bytes.set(this.stored(start, end));
+    return bytes;
+  }
+
+  /** Sets the bytes [start, end) to zero. */
+  clear(start: number, end: number): void {
+    this.stored(start, end).fill(0);
   }
 
   private materialize(): void {
@@ -95,7 +115,10 @@ class Content {
         this.lazy.set(at, lazy);
       }
     }
-    if (at < end) this.upTo(end).set(from.upTo(end).subarray(at, end), at);
+    if (at >= end) return;
+    const stored = from.stored(at, end);
+    if (stored.length > 0) this.upTo(at + stored.length).set(stored, at);
+    if (at + stored.length < end) this.clear(at + stored.length, end);
   }
 
   clone(): Content {
@@ -156,7 +179,7 @@ export class VirtualFile {
   truncate(size: number): void {
     this.unsettle();
     if (size < this.size) {
-      this.cache.upTo(this.size).fill(0, size, this.size);
+      this.cache.clear(size, this.size);
       if (this.truncatedTo < 0 || size < this.truncatedTo) this.truncatedTo = size;
     } else addRange(this.dirty, this.size, size);
     this.size = size;
@@ -169,14 +192,13 @@ export class VirtualFile {
   }
 
   read(offset: number, length: number): Uint8Array {
-    const bytes = this.cache.upTo(this.size);
-    return bytes.slice(Math.min(offset, this.size), Math.min(offset + length, this.size));
+    return this.cache.slice(offset, Math.min(offset + length, this.size));
   }
 
   /** Returns a copy of the file's durable contents. */
   readDurable(): Uint8Array {
     this.unsettle();
-    return this.platter.upTo(this.platterSize).slice(0, this.platterSize);
+    return this.platter.slice(0, this.platterSize);
   }
 
   hasUnsynced(): boolean {
@@ -211,7 +233,7 @@ export class VirtualFile {
   }
 
   private setPlatterSize(size: number): void {
-    if (size < this.platterSize) this.platter.upTo(this.platterSize).fill(0, size, this.platterSize);
+    if (size < this.platterSize) this.platter.clear(size, this.platterSize);
     this.platterSize = size;
   }
 
@@ -246,7 +268,7 @@ export class VirtualFile {
     const bytes = new Uint8Array(sectorBytes);
     const start = sector * sectorBytes;
     const end = Math.max(start, Math.min(start + sectorBytes, this.platterSize));
-    bytes.set(this.platter.upTo(this.platterSize).subarray(start, end));
+    bytes.set(this.platter.slice(start, end));
     return bytes;
   }
 
@@ -313,15 +335,13 @@ export class VirtualFile {
     this.unsettle();
     const sectors = touchedSectors(this.dirty);
     const size = this.tornSize(random, sectors);
-    const cache = this.cache.upTo(size);
-    const platter = this.platter.upTo(size);
     let kept = 0;
     for (const sector of sectors) {
       if (random.below(2) === 0) continue;
       kept++;
       const start = sector * sectorBytes;
       const end = Math.min(start + sectorBytes, size);
-      if (start < end) platter.set(cache.subarray(start, end), start);
+      if (start < end) this.platter.copy(this.cache, start, end);
     }
     counts.kept += kept;
     counts.dropped += sectors.length - kept;

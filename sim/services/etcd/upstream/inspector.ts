@@ -25,7 +25,7 @@ import type { UpstreamMachine } from './machine.ts';
 const pollNs = 250 * nsPerMs;
 const responseTimeoutNs = 2000 * nsPerMs;
 const allKeys = { key: endOfKeys, range_end: endOfKeys };
-const readAll: ClientRequest = { kind: 'range', range: { ...allKeys, serializable: true } };
+const readAll = { kind: 'range', range: { ...allKeys, serializable: true } } as const;
 
 /** A member with its response. */
 type Reply<Kind extends keyof ResponseBodies> = ResponseBodies[Kind] & { readonly member: string };
