@@ -82,6 +82,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     ...(load === undefined ? {} : { load }),
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),
+    ...(info.modules && { modules: info.modules }),
   };
 }
 

@@ -33,8 +33,7 @@ interface LazyWrite {
  * `BytesOnDemand` write are not computed until some part of this version is read. Until then the write is
  * lazy: it can be overwritten by another lazy write, or copied to the other version, at no cost.
  *
- * The bytes beyond the buffer are zero. So a preallocated file, such as etcd's WAL of 64 MB, costs only as much
- * memory and time as the part that was written.
+ * The bytes beyond the buffer are zero, so the tail of a preallocated file takes no memory.
  */
 class Content {
   private buffer: Uint8Array = nothing;
@@ -53,21 +52,17 @@ class Content {
     return this.buffer;
   }
 
-  /** Returns the bytes [start, end) as far as the buffer has them. It is not a copy. */
-  private stored(start: number, end: number): Uint8Array {
-    return this.upTo(0).subarray(start, end);
-  }
-
   /** Returns a copy of the bytes [start, end). */
-  slice(start: number, end: number): Uint8Array {
-    const bytes = new Uint8Array(Math.max(0, end - start));
-    bytes.set(this.stored(start, end));
+  read(start: number, end: number): Uint8Array {
+    const stored = this.upTo(0);
+    if (end <= stored.length) return stored.slice(start, end);
+    const bytes = new Uint8Array(end - start);
+    bytes.set(stored.subarray(start));
     return bytes;
   }
 
-  /** Sets the bytes [start, end) to zero. */
-  clear(start: number, end: number): void {
-    this.stored(start, end).fill(0);
+  zero(start: number, end: number): void {
+    this.upTo(0).fill(0, start, end);
   }
 
   private materialize(): void {
@@ -116,9 +111,9 @@ class Content {
       }
     }
     if (at >= end) return;
-    const stored = from.stored(at, end);
+    const stored = from.upTo(0).subarray(at, end);
     if (stored.length > 0) this.upTo(at + stored.length).set(stored, at);
-    if (at + stored.length < end) this.clear(at + stored.length, end);
+    if (at + stored.length < end) this.zero(at + stored.length, end);
   }
 
   clone(): Content {
@@ -179,7 +174,7 @@ export class VirtualFile {
   truncate(size: number): void {
     this.unsettle();
     if (size < this.size) {
-      this.cache.clear(size, this.size);
+      this.cache.zero(size, this.size);
       if (this.truncatedTo < 0 || size < this.truncatedTo) this.truncatedTo = size;
     } else addRange(this.dirty, this.size, size);
     this.size = size;
@@ -192,13 +187,13 @@ export class VirtualFile {
   }
 
   read(offset: number, length: number): Uint8Array {
-    return this.cache.slice(offset, Math.min(offset + length, this.size));
+    return this.cache.read(Math.min(offset, this.size), Math.min(offset + length, this.size));
   }
 
   /** Returns a copy of the file's durable contents. */
   readDurable(): Uint8Array {
     this.unsettle();
-    return this.platter.slice(0, this.platterSize);
+    return this.platter.read(0, this.platterSize);
   }
 
   hasUnsynced(): boolean {
@@ -233,7 +228,7 @@ export class VirtualFile {
   }
 
   private setPlatterSize(size: number): void {
-    if (size < this.platterSize) this.platter.clear(size, this.platterSize);
+    if (size < this.platterSize) this.platter.zero(size, this.platterSize);
     this.platterSize = size;
   }
 
@@ -268,7 +263,7 @@ export class VirtualFile {
     const bytes = new Uint8Array(sectorBytes);
     const start = sector * sectorBytes;
     const end = Math.max(start, Math.min(start + sectorBytes, this.platterSize));
-    bytes.set(this.platter.slice(start, end));
+    bytes.set(this.platter.upTo(0).subarray(start, end));
     return bytes;
   }
 
