@@ -10,6 +10,7 @@ import type { CheckReport, ServiceContext } from '../../../run/service.ts';
 import type { World } from '../../../run/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
 import type { CheckResult } from '../../../trace/violation.ts';
+import { until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants.ts';
 import { type EtcdOptions, whyOptionsNotOnUpstream } from '../service.ts';
@@ -35,6 +36,9 @@ const internalIds: ReadonlySet<string> = new Set(
     observable.includes(name as InvariantName) ? [] : id,
   ),
 );
+
+/** After this long, the run goes on, and its checks report why the cluster does not serve. */
+const bootTimeoutMs = 20_000;
 
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
 const needsHistory = msg(
@@ -77,6 +81,7 @@ export function createUpstreamInstance(
   const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const inspector = new UpstreamInspector(cluster, hasPrograms);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
+  const isReady = (): boolean => cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
   return {
     ...instance,
@@ -84,7 +89,12 @@ export function createUpstreamInstance(
       ...instance.recordedOptions,
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
-    isReady: () => cluster.members.every((number) => cluster.processes[number - 1]?.serves === true),
+    isReady,
+    // No fault lands before the cluster has formed, because upstream does not survive a crash during its bootstrap
+    // (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
+    *setup() {
+      yield* until(isReady, bootTimeoutMs);
+    },
     vetoes: (action) => vetoes(world, action),
     startFaults(createNemesis) {
       instance.startFaults?.(createNemesis);
