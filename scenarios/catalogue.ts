@@ -1,5 +1,6 @@
 import type { CompleteScenario } from '../sim/run/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
+import { challengeScenarios } from './lessons/challenges.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
@@ -22,6 +23,7 @@ export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...model
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
   ...storageScenarios,
+  ...challengeScenarios,
   ...comparingLessons,
   ...recordedScenarios(allScenarios),
   emptyCluster,

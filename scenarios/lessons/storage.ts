@@ -11,10 +11,10 @@ import type { Script } from '../../sim/world/script.ts';
 const requestMs = 300;
 
 /** When the scripts start. By then the cluster has a leader and some keys. */
-export const storageStartMs = 5000;
+const storageStartMs = 5000;
 
-/** Values are padded to 1 KB, so that a 4 KB page holds three and a few puts fill several pages. */
-const valueBytes = 1000;
+/** Values are padded with spaces, so that a 4 KB page holds at most five and a few puts fill several pages. */
+const valueBytes = 700;
 
 /** Sends requests to one member, one at a time. */
 interface Caller {
@@ -52,7 +52,8 @@ function storageScenario(
     *nemesis(nemesis) {
       const caller = callerOf(nemesis, yield* nemesis.untilLeader());
       yield* nemesis.sleep(requestMs);
-      for (const key of initial) yield* caller.put(key, 1, 150);
+      for (const [at, key] of initial.entries())
+        yield* caller.put(key, initial.slice(0, at + 1).filter((each) => each === key).length, 150);
       yield* nemesis.sleep(storageStartMs + 1 - Math.floor(nemesis.nowNs / nsPerMs));
       yield* script(caller);
     },
@@ -60,7 +61,7 @@ function storageScenario(
   };
 }
 
-const initialKeys = ['a', 'b', 'x', 'a', 'b', 'a', 'b'];
+const initialKeys = ['a', 'b', 'x', 'a', 'b', 'a', 'b', 'c', 'c'];
 
 const tour = storageScenario(
   'lesson-inside',
@@ -104,9 +105,9 @@ const mvcc = storageScenario(
     yield* caller.put('x', 2);
     yield* caller.send({ kind: 'get', key: 'x', revision: 2 });
     yield* caller.send({ kind: 'delete', key: 'y' });
-    for (let value = 3; value <= 9; value++) yield* caller.put('x', value, 10);
+    for (let value = 3; value <= 14; value++) yield* caller.put('x', value, 10);
     yield* caller.nemesis.sleep(requestMs);
-    yield* caller.send({ kind: 'compact', revision: 12 });
+    yield* caller.send({ kind: 'compact', revision: 17 });
     yield* caller.send({ kind: 'get', key: 'x', revision: 2 });
     yield* caller.send({ kind: 'defragment' });
   },

@@ -72,7 +72,7 @@ export type MemberChange =
   | { readonly kind: 'prune'; readonly count: number }
   | { readonly kind: 'pagesWrite'; readonly pages: readonly number[] }
   | { readonly kind: 'metaWrite' | 'metaSynced' | 'defragCopy' | 'defragRename' }
-  | { readonly kind: 'crash'; readonly lostRecords: number };
+  | { readonly kind: 'crash'; readonly lostEntries: number };
 
 export type ChangeKind = MemberChange['kind'];
 

@@ -21,7 +21,7 @@ export function changesBetween(pair: SamplePair): MemberChange[] {
   const has = (kind: number): boolean => events.some((event) => trace.kinds[event] === kind);
   if (has(Kind.crash)) {
     const count = ({ wal }: MemberInternals): number => wal.entryCount;
-    return [{ kind: 'crash', lostRecords: Math.max(0, count(before) - count(after)) }];
+    return [{ kind: 'crash', lostEntries: Math.max(0, count(before) - count(after)) }];
   }
   if (after.memory === null) return before.memory === null ? [] : [{ kind: 'exit' }];
   if (before.memory === null) return [{ kind: 'openBackend' }, { kind: 'readWal' }];

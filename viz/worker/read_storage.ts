@@ -42,14 +42,14 @@ import type {
 } from '../model/member_recording.ts';
 
 /** How many items of each list a view holds. */
-const shown = { walRecords: 12, hexBytes: 48, pages: 60, leaves: 4, leafRecords: 4, characters: 10 };
+const shown = { walRecords: 12, hexBytes: 48, pages: 60, leaves: 4, leafRecords: 5, characters: 10 };
 
 // --- Labels
 
-/** Returns a key or value as a short string. */
+/** Returns a key or value as a short string, without trailing spaces. */
 export function clipped(bytes: ByteString | undefined): string {
-  const text = bytes === undefined ? '' : toText(bytes);
-  return text.length <= shown.characters ? text : `${text.slice(0, shown.characters - 1).trimEnd()}\u2026`;
+  const text = bytes === undefined ? '' : toText(bytes).trimEnd();
+  return text.length <= shown.characters ? text : `${text.slice(0, shown.characters - 1)}\u2026`;
 }
 
 /** Returns a request as one would write it. Like all requests in the viewer, it is not translated. */

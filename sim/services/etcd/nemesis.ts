@@ -70,9 +70,9 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
     ...faultVerbs,
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
-    failpoint(member, site, skip) {
+    failpoint(member, site, skip, mode) {
       checkArguments('failpoint', { site }, { site: aSite });
-      return faultVerbs.failpoint.call(nemesis, member, site, skip);
+      return faultVerbs.failpoint.call(nemesis, member, site, skip, mode);
     },
     commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
     bugsOf: (member) => processOf(member).plannedBugs,

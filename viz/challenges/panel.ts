@@ -1,0 +1,191 @@
+/** The list of challenges, and the panel that accompanies a challenge's run and scores it. */
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import type { RunParts } from '../lessons/player.ts';
+import { runParams, specOf } from '../live/run_link.ts';
+import { readRunFile } from '../model/read_run_file.ts';
+import { runLive } from '../model/run_source.ts';
+import { reasonOf, t, translated, translatedMessage } from '../model/text.ts';
+import type { RunSpec } from '../model/worker_protocol.ts';
+import { languageSwitch, logo } from '../page/header.ts';
+import { type Challenge, challenges, countedFaults, type Score, scoreOf } from './challenges.ts';
+import '../style/challenges.css';
+
+/** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
+const aftermathMs = 10_000;
+
+/** Returns the run that a check of a live attempt replays. */
+export function attemptSpec(info: RunInfo): RunSpec {
+  const spec = specOf(info);
+  const durationMs = Math.ceil(info.summary.virtualNs / 1e6) + aftermathMs;
+  return { ...spec, options: { ...spec.options, durationMs } };
+}
+
+/** Returns the URL fragment that replays a finished run and scores it. */
+export async function solutionAddress({ id }: Challenge, info: RunInfo): Promise<string> {
+  return `#challenge=${id}&${(await runParams(specOf(info), info)).toString()}`;
+}
+
+/** Returns the fewest faults with which this browser has solved a challenge, after recording `faults`. */
+function bestScore({ id }: Challenge, faults = Infinity): number {
+  // localStorage may be blocked, for example on file:// pages.
+  try {
+    const best = Math.min(faults, Number(localStorage.getItem(`detcd-challenge-${id}`) ?? Infinity));
+    if (Number.isFinite(best)) localStorage.setItem(`detcd-challenge-${id}`, String(best));
+    return best;
+  } catch {
+    return faults;
+  }
+}
+
+/** Lists all challenges. */
+export function challengesPage(): HTMLElement {
+  const cards = challenges.map((challenge, at) => {
+    const isSolved = Number.isFinite(bestScore(challenge));
+    return h(
+      'li',
+      {},
+      h(
+        'a',
+        { class: 'lesson-card', href: `#challenge=${challenge.id}` },
+        h('span', { class: 'lesson-number', 'aria-hidden': 'true' }, String(at + 1)),
+        h(
+          'span',
+          { class: 'lesson-card-text' },
+          h('strong', {}, translated(challenge.title)),
+          h('span', {}, translated(challenge.task)),
+        ),
+        isSolved
+          ? h('span', { class: 'quiet challenge-done' }, t`\u2713 solved`)
+          : h('span', { class: 'quiet' }, t`${challenge.budget} faults`),
+      ),
+    );
+  });
+  return h(
+    'main',
+    { class: 'start lessons-page' },
+    h(
+      'div',
+      { class: 'start-card' },
+      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
+      languageSwitch(),
+      h('h1', {}, t`Challenges`),
+      h(
+        'p',
+        { class: 'lead' },
+        t`Break a running cluster with as few faults as you can. The same checkers that test etcd decide whether you have. A solution is a link.`,
+      ),
+      h('ol', { class: 'lesson-cards' }, ...cards),
+    ),
+  );
+}
+
+function describeFaults(faults: readonly ScheduledFault[], info: RunInfo): string {
+  return translatedMessage(builtInFaults.flag(faults, info).long);
+}
+
+function describeScore(challenge: Challenge, score: Score, info: RunInfo): Child[] {
+  const head = (text: string): HTMLElement => h('strong', {}, text);
+  const line = (text: string): HTMLElement => h('p', {}, text);
+  switch (score.status) {
+    case 'solved':
+      return [
+        head(t`\u2713 Solved with ${score.faults} faults`),
+        line(translated(challenge.moral)),
+        h('p', { class: 'quiet' }, translatedMessage(score.violation)),
+      ];
+    case 'over budget':
+      return [
+        head(t`Violated, but with too many faults`),
+        line(t`The run has ${score.faults}, and the budget is ${challenge.budget}.`),
+      ];
+    case 'not violated':
+      return [
+        head(t`The property still holds`),
+        score.others.length === 0 ? null : line(t`The run violates ${score.others.join(', ')} instead.`),
+      ];
+    case 'forbidden fault':
+      return [
+        head(t`This attempt does not count`),
+        line(t`Only faults are allowed, and this is none: ${describeFaults([score.fault], info)}`),
+      ];
+    case 'other run':
+      return [head(t`This attempt does not count`), line(t`The link changes the challenge’s cluster or workload.`)];
+  }
+}
+
+/** Adds a challenge's panel to a run's page. A live run is scored on request, and a finished run at once. */
+export function attachChallenge({ page, side, session }: RunParts, challenge: Challenge): void {
+  const used = h('div', { class: 'challenge-faults' });
+  const result = h('div', { class: 'challenge-result', role: 'status' });
+  let shownFaults = -1;
+  const showFaults = (): void => {
+    const { info } = session.model;
+    if (info.faultSchedule.length === shownFaults) return;
+    shownFaults = info.faultSchedule.length;
+    const counted = countedFaults(challenge, info.faultSchedule);
+    used.classList.toggle('is-over', counted.length > challenge.budget);
+    replaceChildren(
+      used,
+      h('b', {}, t`Faults: ${counted.length} of ${challenge.budget}`),
+      counted.length === 0
+        ? h('p', { class: 'quiet' }, t`Click a machine to inject one. Repairs are free.`)
+        : h('ol', {}, ...counted.map((faults) => h('li', {}, describeFaults(faults, info)))),
+    );
+  };
+  const showScore = async (info: RunInfo): Promise<void> => {
+    const score = scoreOf(challenge, info);
+    const isSolved = score.status === 'solved';
+    if (isSolved && session.live) bestScore(challenge, score.faults);
+    const link = new URL(await solutionAddress(challenge, info), location.href);
+    link.search = '';
+    result.dataset['status'] = score.status;
+    replaceChildren(
+      result,
+      ...describeScore(challenge, score, info),
+      isSolved && session.live ? h('a', { class: 'challenge-link', href: link.href }, t`Link to this solution`) : null,
+    );
+    result.scrollIntoView({ block: 'nearest' });
+  };
+  const check = async (): Promise<void> => {
+    delete result.dataset['status'];
+    replaceChildren(result, t`Replaying your faults, and ten more seconds \u2026`);
+    const bytes = await runLive(attemptSpec(session.model.info), () => undefined);
+    await showScore((await readRunFile(bytes, () => undefined)).info);
+  };
+  const onCheck = (): void => void check().catch((error: unknown) => replaceChildren(result, reasonOf(error)));
+  const hints = challenge.hints.map((hint, at) =>
+    h('details', {}, h('summary', {}, t`Hint ${at + 1}`), h('p', {}, translated(hint))),
+  );
+  side.prepend(
+    h(
+      'section',
+      { class: 'bug-panel challenge', 'aria-labelledby': 'challenge-title', tabindex: 0 },
+      h(
+        'p',
+        { class: 'lesson-where' },
+        h('a', { href: '#challenges' }, t`Challenges`),
+        t` \u203a ${challenges.indexOf(challenge) + 1} of ${challenges.length}`,
+      ),
+      h('h2', { id: 'challenge-title' }, translated(challenge.title)),
+      h('p', {}, translated(challenge.task)),
+      h('p', {}, t`Property to violate: `, h('code', {}, challenge.goal)),
+      used,
+      h(
+        'div',
+        { class: 'challenge-buttons' },
+        session.live ? h('button', { type: 'button', class: 'primary', onclick: onCheck }, t`Check my attempt`) : null,
+        h('a', { class: 'plain', href: `#challenge=${challenge.id}` }, session.live ? t`Start again` : t`Try it yourself`),
+      ),
+      result,
+      ...hints,
+    ),
+  );
+  page.classList.add('with-bug-panel', 'in-challenge');
+  document.title = `${translated(challenge.title)} \u00b7 detcd`;
+  session.onChange((change) => change === 'model' && showFaults());
+  showFaults();
+  if (!session.live) void showScore(session.model.info);
+}
