@@ -4,6 +4,7 @@
  *
  *     headers and fields     authorization, cookie, and names such as password, secret, token and api_key
  *     text                   `password=x`, `"token": "x"`, `Bearer x`, `scheme://user:x@host`, Redis's AUTH
+ *     SQL                    `PASSWORD 'x'`, `crypt('x', ...)`, and the inserted value of a column with such a name
  *     well-known formats     JSON web tokens, PEM private keys, and the keys of AWS, GitHub, Slack and Stripe
  *
  * The second also replaces every other occurrence of the longer values that the first has found. A numeric
@@ -20,7 +21,7 @@ const names = String.raw`[\w-]{0,40}?(?:pass(?:word|wd|phrase)(?:[_-]?(?:hash|co
 const assigns = String.raw`(?:: string =|=>|[!=]==?|[:=]|\?\?|\|\|)`;
 const secretName = new RegExp(`^(?:${names}|pass|auth)$`, 'i');
 const mayHaveSecret =
-  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|bearer|basic|:\/\/|eyJ|k_|gh._|_pat_|xox|AKIA|^[\w+/]{64}$/i;
+  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|bearer|basic|crypt|:\/\/|eyJ|k_|gh._|_pat_|xox|AKIA|^[\w+/]{64}$/i;
 
 /** In each pattern, the first group is kept and the second is the credential. */
 const literalPatterns = [
@@ -37,6 +38,7 @@ const literalPatterns = [
   new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*${assigns}\s*")((?:[^"\\\n]|\\.)+)`, 'gi'),
   new RegExp(String.raw`(\b(?:${names}|pass)["']?\]?\s*${assigns}\s*')((?:[^'\\\n]|\\.)+)`, 'gi'),
   new RegExp(String.raw`(\b${names}["']?\s*[:=]\s*\x60)([^\x60$]+)(?=\x60)`, 'gi'),
+  /(\bpassword\s+'|\bcrypt\(')((?:[^']|'')+)/gi,
   new RegExp(String.raw`([?&]${names}=)([^\s&"'\x60\\$]+)`, 'gi'),
 ];
 /** These would also match ordinary code, such as `token: next()`, so source lines are exempt. */
@@ -47,6 +49,8 @@ const textPatterns = [
   /(^(?:AUTH|auth|(?:HELLO|hello) \d+ (?:AUTH|auth)) )(\S+(?: \S+)?)$/g,
   /(^(?:HELLO|hello) \d+ (?:AUTH|auth) \S+ )(\S+)/g,
 ];
+
+const insertPattern = /(\(([^()]*)\)\s*values\b)([^]*)/i;
 
 /** A shorter value is too likely to occur in other text by chance. */
 const spreadLengthMin = 6;
@@ -73,8 +77,25 @@ class Redactor {
     return patterns.reduce(
       (rest, pattern) =>
         rest.replace(pattern, (_, kept: string, secret: string) => kept + this.secret(kept, secret)),
-      this.spread.reduce((rest, secret) => rest.replaceAll(secret, placeholder), text),
+      this.insertedValues(this.spread.reduce((rest, secret) => rest.replaceAll(secret, placeholder), text)),
     );
+  }
+
+  /** Redacts SQL's `(name, password) values ('ann', 'x')`, which may be cut off anywhere after `values`. */
+  private insertedValues(text: string): string {
+    return text.replace(insertPattern, (_, head: string, list: string, rows: string) => {
+      const columns = list.split(',').map((name) => name.replaceAll(/[\s"`]/g, ''));
+      let [depth, at] = [0, 0];
+      const redact = (token: string): string => {
+        if (token === '(' && depth++ === 0) at = 0;
+        else if (token === ')') depth--;
+        else if (token === ',' && depth === 1) at++;
+        const column = columns[at] ?? '';
+        const isSecret = token.startsWith("'") && depth > 0 && secretName.test(column);
+        return isSecret ? `'${this.secret(column, token.replaceAll(/^'|'$/g, ''))}'` : token;
+      };
+      return head + rows.replaceAll(/'(?:[^']|'')*'?|[(),]/g, redact);
+    });
   }
 
   /** Redacts plain JSON data. `name` is the field that holds it. */
