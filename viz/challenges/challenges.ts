@@ -128,7 +128,7 @@ export const challenges: readonly Challenge[] = [
     budget: 1,
     hints: [
       translatable('Only the leader tracks when a lease expires. An old leader does not see later renewals.'),
-      translatable('You need a leader whose timers keep running while it can neither send nor step down.'),
+      translatable('You need a leader whose timers keep running while it cannot send any message.'),
       translatable('Stall the leader’s disk for eight seconds, and then end the stall.'),
     ],
     moral: translatable(

@@ -10,7 +10,7 @@ import { runLive } from '../model/run_source.ts';
 import { reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from '../page/header.ts';
-import { type Challenge, challenges, countedFaults, type Score, scoreOf } from './challenges.ts';
+import { type Challenge, challenges, challengeStartNs, countedFaults, type Score, scoreOf } from './challenges.ts';
 import '../style/challenges.css';
 
 /** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
@@ -25,7 +25,8 @@ export function attemptSpec(info: RunInfo): RunSpec {
 
 /** Returns the URL fragment that replays a finished run and scores it. */
 export async function solutionAddress({ id }: Challenge, info: RunInfo): Promise<string> {
-  return `#challenge=${id}&${(await runParams(specOf(info), info)).toString()}`;
+  const params = await runParams(specOf(info), info);
+  return `#challenge=${id}&${params.toString()}&t=${challengeStartNs}&stage`;
 }
 
 /** Returns the fewest faults with which this browser has solved a challenge, after recording `faults`. */
@@ -109,7 +110,7 @@ function describeScore(challenge: Challenge, score: Score, info: RunInfo): Child
     case 'forbidden fault':
       return [
         head(t`This attempt does not count`),
-        line(t`Only faults are allowed, and this is none: ${describeFaults([score.fault], info)}`),
+        line(t`A challenge does not allow this: ${describeFaults([score.fault], info)}`),
       ];
     case 'other run':
       return [head(t`This attempt does not count`), line(t`The link changes the challenge’s cluster or workload.`)];

@@ -48,7 +48,7 @@ export class MemberView {
   private readonly title = h('p', { class: 'member-title' }, t`loading`);
   private readonly detail = h('p', { class: 'member-detail' });
   private readonly clock = h('span', { class: 'member-clock' });
-  private readonly slider = h('input', { type: 'range', min: 0, max: 0, 'aria-label': t`Step` });
+  private readonly slider = h('input', { type: 'range', min: 0, max: 0, 'aria-label': t`Step in the recording` });
   private readonly go = h('button', { type: 'button', class: 'plain member-go' }, t`Play`);
   private readonly cut = h('button', { type: 'button', class: 'member-cut' }, t`\u26a1 Cut the power`);
   private readonly undo = h('button', { type: 'button', class: 'plain member-undo', hidden: true }, t`Undo`);
@@ -107,6 +107,11 @@ export class MemberView {
     this.limit = limit;
     this.show(position, false);
     if (!this.isInLesson) this.drawTools(position);
+  }
+
+  /** Moves the keyboard focus to the picture, where the arrow keys step and Space plays. */
+  focus(): void {
+    this.picture.element.focus({ preventScroll: true });
   }
 
   showError(error: unknown): void {

@@ -399,7 +399,7 @@ class StepDrawing {
       t`consistent index ${consistentIndex}`,
     ];
     return [
-      row(...cells, pageCount > pages.length ? tag(t`${pageCount - pages.length} more`) : null),
+      row(tag(t`pages`), ...cells, pageCount > pages.length ? tag(t`${pageCount - pages.length} more`) : null),
       h(
         'div',
         { class: 'tree' },

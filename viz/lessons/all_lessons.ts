@@ -5,6 +5,7 @@ import type { Lesson } from './lesson.ts';
 import { figure8, fsyncLoss, replication } from './log.ts';
 import { membershipChange, snapshotInstall } from './members.ts';
 import { otherSystems } from './other_systems.ts';
+import { mvcc, writeAheadLog } from './storage.ts';
 import { v2Watch, watchResume } from './watches.ts';
 
 /** All lessons, in the recommended order. */
@@ -14,10 +15,12 @@ export const lessons: readonly Lesson[] = [
   replication,
   splitVote,
   preVote,
+  writeAheadLog,
   fsyncLoss,
   snapshotInstall,
   membershipChange,
   readIndex,
+  mvcc,
   watchResume,
   leaseExpiry,
   v2Watch,

@@ -127,7 +127,7 @@ export const writeAheadLog: Lesson = {
       waits: 'the response',
       when: itself,
       camera,
-      text: 'The backend’s file is divided into *pages* of 4 KB. They form a B+tree: a search tree whose leaves hold the records. After 100 ms, n1 commits the batch to this file.',
+      text: 'The backend’s file is divided into *pages* of 4 KB. They form a *B+tree*: a search tree whose leaves hold the records. After 100 ms, n1 commits the batch to this file.',
       question: {
         prompt: 'How does x = 2 get into the tree?',
         choices: [

@@ -10,6 +10,7 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
+import { isEtcdMember } from '../model/lanes.ts';
 import { leaderOf } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t, translatedMessage } from '../model/text.ts';
@@ -198,7 +199,14 @@ export class RunControls {
     this.calls.prepare();
     const finish = (): void => this.status.attempt(t`checking`, () => this.workspace.finish());
     const actions = { act: () => this.actHere(), request: () => this.openCallForm(), finish };
-    return [liveBar(live, actions), callResultList(live, this.view.go)];
+    const inside = (): void => {
+      live.pause();
+      this.status.attempt(t`opening`, async () => {
+        const { openMemberDialog } = await import('../inside/member_page.ts');
+        await openMemberDialog(live.model, 0, live.nowNs);
+      });
+    };
+    return [liveBar(live, { ...actions, inside }), callResultList(live, this.view.go)];
   }
 
   /** Opens the menu for whatever is under the pointer. */
@@ -456,6 +464,8 @@ interface LiveBarActions {
   readonly act: () => void;
   /** Opens the request form. */
   readonly request: () => void;
+  /** Opens the view inside a member. */
+  readonly inside: () => void;
   /** Ends the live run, checks it and shows it as a recorded run. */
   readonly finish: () => void;
 }
@@ -481,6 +491,10 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
     actions.request,
   );
   const finish = button(t`Finish and check`, t`End the run here and check every property`, actions.finish);
+  const inside = button(t`Inside \u2026`, t`Look inside a member: its log, its store and its disk`, actions.inside);
+  inside.hidden = !live.model.info.lanes.some(isEtcdMember);
+  request.classList.add('live-request');
+  finish.classList.add('live-finish');
   const render = (): void => {
     go.textContent = live.running ? t`Pause` : t`Resume`;
     go.disabled = live.over;
@@ -503,6 +517,7 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
     message,
     request,
     act,
+    inside,
     finish,
   );
 }

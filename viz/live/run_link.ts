@@ -51,13 +51,16 @@ export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly s
   return null;
 }
 
-/** Returns the URL parameters that identify a run, without view state. */
+/**
+ * Returns the URL parameters that identify a run, without view state. With `info`, they also let the viewer
+ * verify the replay.
+ */
 export async function runParams(
   { scenario, seed, options, faultSchedule }: RunSpec,
-  info: Pick<RunInfo, 'build' | 'digest'>,
+  info?: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
   const { members, clients, durationMs, bugs, load, knobs } = options;
-  const params = new URLSearchParams({ v: linkVersion, build: info.build, scenario, seed });
+  const params = new URLSearchParams({ v: linkVersion, ...(info && { build: info.build }), scenario, seed });
   const sizes = { members, clients, durationMs };
   for (const [name, value] of Object.entries(sizes)) if (value !== undefined) params.set(name, String(value));
   if (bugs !== undefined && bugs.length > 0) params.set('bugs', bugs.join(','));
@@ -66,7 +69,7 @@ export async function runParams(
     const list: PackedList = { faultSchedule: faultSchedule ?? [], ...(load === undefined ? {} : { load }) };
     params.set('iv', await pack(list));
   }
-  params.set('digest', info.digest.slice(0, digestDigits));
+  if (info !== undefined) params.set('digest', info.digest.slice(0, digestDigits));
   return params;
 }
 

@@ -93,6 +93,9 @@ class App {
     display: (model) => this.displayTimeline(model),
     moveTo: (params) => {
       const link = new URL(location.href);
+      // A fork of an attempt at a challenge is another attempt.
+      const challenge = linkParams(link).get('challenge');
+      if (challenge !== null) params.set('challenge', challenge);
       link.search = '';
       link.hash = params.toString();
       history.replaceState(null, '', link);
@@ -305,14 +308,15 @@ class App {
   }
 }
 
-// --- Sections other than runs: lessons, known bugs and dashboards. Their code is loaded on demand.
+// --- Sections other than runs: lessons, challenges, known bugs, dashboards and the inside of a member
 
-const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet'] as const;
+const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet', 'inside', 'challenges'] as const;
 
-/** Whether a URL opens a lesson, the list of known bugs or a dashboard. */
+/** Whether a URL opens one of the sections. */
 function isSectionAddress(address: URL): boolean {
   const params = linkParams(address);
-  return names.some((name) => params.has(name));
+  // A challenge's link that also names a run opens that run, and `guide` then adds the challenge to it.
+  return names.some((name) => params.has(name)) || (params.has('challenge') && !params.has('scenario'));
 }
 
 class LazySections {
@@ -335,10 +339,11 @@ class LazySections {
     this.enter((router) => router.openResults(files));
   }
 
-  /** Attaches a lesson or a bug's description to the displayed run, if the URL names one. */
+  /** Attaches a lesson, a challenge or a bug's description to the displayed run, if the URL names one. */
   guide(parts: RunParts, address: URL): void {
     const params = linkParams(address);
-    if (params.has('lesson') || params.has('bug')) this.enter((router) => router.guide(parts, address));
+    if (['lesson', 'bug', 'challenge'].some((name) => params.has(name)))
+      this.enter((router) => router.guide(parts, address));
   }
 
   private enter(go: (router: SectionRouter) => void): void {

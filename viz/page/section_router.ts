@@ -1,5 +1,8 @@
-/** Opens lessons, known bugs and dashboards, and attaches a lesson or a bug's description to a run. */
+/** Opens the pages other than a run, and attaches a lesson, a challenge or a bug's description to a run. */
+import { challengeAddress, challenges } from '../challenges/challenges.ts';
+import { attachChallenge, challengesPage } from '../challenges/panel.ts';
 import { download, h } from '../drawing/dom.ts';
+import { memberPage } from '../inside/member_page.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
 import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
@@ -57,6 +60,9 @@ export class SectionRouter {
         params.has('shown') || params.has('embed'),
       );
     else if (params.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
+    else if (params.has('challenges')) this.host.show(challengesPage(), t`Challenges \u00b7 detcd`);
+    else if (params.has('challenge')) this.openChallenge(params.get('challenge') ?? '');
+    else if (params.has('inside')) this.showWhenReady(navigation, t`Inside a member`, memberPage(address));
     else if (params.has('gallery'))
       this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
     else if (swarm !== null) this.openSwarm(navigation, swarm);
@@ -73,11 +79,13 @@ export class SectionRouter {
     this.showWhenReady(navigation, files.map(({ name }) => name).join(', '), counted);
   }
 
-  /** Attaches a lesson or a bug's description to the displayed run, if the URL names one. */
+  /** Attaches a lesson, a challenge or a bug's description to the displayed run, if the URL names one. */
   guide(parts: RunParts, address: URL): void {
     const params = linkParams(address);
     const bug = params.get('bug');
+    const challenge = challenges.find(({ id }) => id === params.get('challenge'));
     if (this.player !== null && params.get('lesson') === this.player.lesson.id) this.player.attach(parts);
+    else if (challenge !== undefined) attachChallenge(parts, challenge);
     else if (bug !== null) {
       fetchGallery()
         .then(({ exhibits }) => {
@@ -116,6 +124,19 @@ export class SectionRouter {
         history.replaceState(null, '', address);
       },
     });
+  }
+
+  /** Starts a challenge from its beginning. */
+  private openChallenge(id: string): void {
+    const challenge = challenges.find((each) => each.id === id);
+    if (challenge === undefined) {
+      const known = challenges.map((each) => each.id).join(', ');
+      this.host.fail(t`challenge`, t`expected one of ${known}; got "${id}"`);
+      return;
+    }
+    // Leave the current run first. If it is an attempt at this challenge, it has the same address.
+    this.host.show(h('main', { class: 'loading' }), 'detcd');
+    location.replace(challengeAddress(challenge));
   }
 
   private openSwarm(navigation: number, address: string): void {

@@ -26,7 +26,7 @@ export class InsidePanel {
     const why = whyNotInspectable(session.model.info);
     const head = h('h3', {}, t`Inside a member `, h('kbd', {}, 'I'));
     if (why !== null) replaceChildren(element, head, h('p', { class: 'quiet' }, why));
-    else if (!session.insideShown) replaceChildren(element, head, this.opener());
+    else if (!session.insideShown) replaceChildren(element, head, this.opener(), this.stepper());
     else if (this.panel !== null) replaceChildren(element, head, ...this.panel.update(reveal));
     else {
       replaceChildren(element, head);
@@ -55,6 +55,22 @@ export class InsidePanel {
         },
       },
       t`Replay to here and inspect keys, watchers, leases`,
+    );
+  }
+
+  /** A button that opens the view inside the selected event's member, or else inside the leader. */
+  private stepper(): HTMLElement {
+    const open = async (): Promise<void> => {
+      const { model, selected } = this.session;
+      const { openMemberDialog } = await import('../inside/member_page.ts');
+      const lane = model.info.lanes.find(({ id }) => id === model.trace.lanes[selected]);
+      const member = lane !== undefined && isEtcdMember(lane) ? lane.id : 0;
+      await openMemberDialog(model, member, Math.max(0, (model.trace.timesNs[selected] ?? 0) - 1));
+    };
+    return h(
+      'button',
+      { type: 'button', class: 'plain wide inside-steps', onclick: () => void open() },
+      t`Step through its log, store and disk from here`,
     );
   }
 

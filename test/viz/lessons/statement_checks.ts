@@ -8,6 +8,7 @@
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import type { RunQuery } from './run_query.ts';
+import { mvcc, wal } from './storage_checks.ts';
 import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 
 type Condition = boolean | number;
@@ -1437,10 +1438,12 @@ export const statementChecks: Readonly<Record<string, readonly StatementChecks[]
   replication,
   'split-vote': splitVote,
   prevote,
+  wal,
   fsync,
   snapshot,
   membership,
   'read-index': readIndex,
+  mvcc,
   watch,
   lease,
   'v2-watch': v2Watch,

@@ -12,10 +12,14 @@ import type { StatementChecks } from './statement_checks.ts';
 const general = 'general';
 const recordings = new Map<RunModel, readonly MemberStep[]>();
 
+/** The first request of a lesson. The earlier ones fill the store. */
+const firstRequest = (w: RunQuery): number =>
+  w.all('requestDeliver').find((event) => (w.run.trace.timesNs[event] as number) > 5e9) ?? -1;
+
 /** Returns the member's first step of a kind from the time of an event on. */
 function step(w: RunQuery, kind: ChangeKind, event = w.at): MemberStep {
   const { run } = w;
-  const whole = { run, runs: [run], at: w.next('requestDeliver', undefined, -1), shown: w.end };
+  const whole = { run, runs: [run], at: firstRequest(w), shown: w.end };
   const plan = { member: () => run.trace.lanes[whole.at] as number, stops: [] };
   const steps = recordings.get(run) ?? recordMember(lessonRecording(plan, [whole], run)).steps;
   recordings.set(run, steps);
@@ -80,7 +84,7 @@ export const wal: StatementChecks[] = [
   },
   {
     'The backend’s file is divided into *pages* of 4 KB.': (w) => step(w, 'response').state.database.pageBytes === 4096,
-    'They form a B+tree: a search tree whose leaves hold the records.': (w) =>
+    'They form a *B+tree*: a search tree whose leaves hold the records.': (w) =>
       step(w, 'response').state.database.leafCount > 1,
     'After 100 ms, n1 commits the batch to this file.': (w) => w.ms(w.at, w.next('write', /db$/)) === 100,
     'It writes three new pages and syncs them, so the old tree stays intact.': (w) => {
