@@ -87,7 +87,7 @@ export const writeAheadLog: Lesson = {
         choices: [
           'To the backend, so that reads can see it',
           'To the end of the WAL, as a log entry',
-          'To both files, in a single transaction',
+          'To both files, at the very same time',
         ],
         right: 1,
       },
@@ -116,7 +116,7 @@ export const writeAheadLog: Lesson = {
       },
       reveal: response,
       answer:
-        'After the fsync, n1 commits the entry, applies it and responds. The new value is not in the backend’s file yet. It waits in the *batch*, a transaction that collects changes in memory.',
+        'After the fsync, n1 commits the entry, applies it and responds. The new value is not in the backend’s file yet. It waits in the *batch*, where the backend collects changes in memory.',
       assert: {
         claim: 'Before the response, the WAL was synced and the backend was not written.',
         holds: (scene) => during(scene, walSynced) === 1 && during(scene, backendWrite) === 0,

@@ -110,7 +110,8 @@ const beforeApply: readonly (FailpointSite | null)[] = [
   'beforeApplyOneConfChange',
 ];
 
-class MemberRecorder implements MemberProbe {
+/** Collects the steps of a member, from the run's current time on, as the run advances. */
+export class MemberRecorder implements MemberProbe {
   readonly steps: MemberStep[] = [];
   private readonly run: Run;
   private readonly process: MemberProcess;

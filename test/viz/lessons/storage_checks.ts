@@ -79,7 +79,7 @@ export const wal: StatementChecks[] = [
       lastOfX(step(w, 'response')) === '1',
       step(w, 'response').state.database.unsynced.length === 0,
     ],
-    'It waits in the *batch*, a transaction that collects changes in memory.': (w) =>
+    'It waits in the *batch*, where the backend collects changes in memory.': (w) =>
       step(w, 'response').state.memory?.batch.at(-1)?.value === '2',
   },
   {

@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest';
+import { accessProblems } from './access.ts';
+import { axeViolations } from './axe.ts';
+import { describePage } from './viewer_fixture.ts';
+
+describePage('a challenge', (stage) => {
+  it('is played on the stage, scored by the checkers, and scored again from its link', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#challenges`, { reducedMotion: 'reduce' });
+    await page.waitForSelector('.lesson-card');
+    expect(await page.locator('.lesson-card').count()).toBe(5);
+    expect(await axeViolations(page)).toEqual([]);
+    await page.locator('a[href="#challenge=stale-read"]').click();
+    const check = page.getByRole('button', { name: 'Check my attempt' });
+    await check.press('Enter');
+    await page.waitForSelector('.challenge-result[data-status="not violated"]');
+    await page.locator('.ring-machines [data-lane="2"]').first().press('Enter');
+    await page.getByRole('menuitem', { name: /isolate|partition/ }).first().click();
+    await page.waitForSelector('.challenge-faults li');
+    expect(await page.textContent('.challenge-faults b')).toBe('Faults: 1 of 1');
+    await check.click();
+    await page.waitForSelector('.challenge-result[data-status=solved]');
+    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+    const link = (await page.getAttribute('.challenge-link', 'href')) ?? '';
+
+    await page.getByRole('link', { name: 'Start again' }).click();
+    await page.waitForSelector('.challenge-faults b:text("Faults: 0 of 1")');
+    await page.getByRole('link', { name: 'Challenges' }).click();
+    await page.waitForSelector('.challenge-done');
+
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.goto(link);
+    await page.waitForSelector('.challenge-result[data-status=solved]');
+    expect(await page.locator('.link-mismatch').count()).toBe(0);
+    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('that does not exist shows an error', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#challenge=alchemy`);
+    expect(await page.textContent('.error')).toMatch(/stale-read.*alchemy/s);
+    await page.close();
+  });
+});

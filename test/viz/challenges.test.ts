@@ -1,0 +1,108 @@
+import { describe, expect, it } from 'vitest';
+import { runScenario } from '../../sim/run/run.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { type Challenge, challengeAddress, challenges, scoreOf } from '../../viz/challenges/challenges.ts';
+import { attemptSpec, solutionAddress } from '../../viz/challenges/panel.ts';
+import { actsOn, shapeOf, type Target } from '../../viz/live/acts.ts';
+import { liveStart } from '../../viz/live/live_start.ts';
+import { specOfLink } from '../../viz/live/run_link.ts';
+import { translated } from '../../viz/model/text.ts';
+import type { RunSpec } from '../../viz/model/worker_protocol.ts';
+import { LiveSession } from '../../viz/worker/live_session.ts';
+import { requestOf } from '../../viz/worker/requests.ts';
+import { hasEnglish, inChinese } from './languages.ts';
+
+/** What a player does: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
+type Move = readonly [name: string, entry: string] | number;
+
+const finished = (spec: RunSpec): RunInfo => runScenario(requestOf(spec)).info;
+
+/** Plays a challenge through the viewer's own menus, and returns the run that its check replays. */
+function attempt(challenge: Challenge, moves: readonly Move[]): RunInfo {
+  const start = liveStart(new URL(`http://page/${challengeAddress(challenge)}`));
+  if (start === null) throw new Error(`${challenge.id} does not start a live run`);
+  const live = new LiveSession(start.spec, null);
+  let { info, nowNs } = live.advance(start.toNs);
+  for (const move of moves) {
+    if (typeof move === 'number') {
+      ({ info, nowNs } = live.advance(nowNs + move * 1e9));
+      continue;
+    }
+    const lane = info.lanes.find(({ name }) => name === move[0]);
+    const target: Target =
+      lane === undefined
+        ? { kind: 'cluster' }
+        : lane.kind === 'client'
+          ? { kind: 'client', endpoint: lane.id }
+          : { kind: 'member', member: lane.id, life: 'up' };
+    const entry = actsOn(target, shapeOf(info.lanes)).find(({ id }) => id === move[1]);
+    if (entry === undefined) throw new Error(`the menu of ${move[0]} has no entry ${move[1]}`);
+    ({ info, nowNs } = live.act(entry.actions));
+  }
+  return finished(attemptSpec(info));
+}
+
+const everyMember = (entry: string): Move[] => ['n1', 'n2', 'n3'].map((name) => [name, entry]);
+
+/** By challenge: what its last hint says, and attempts that look promising but fail. */
+const attempts: Readonly<Record<string, { solution: readonly Move[]; wrong: readonly (readonly Move[])[] }>> = {
+  'stale-read': { solution: [['n2', 'isolate']], wrong: [[['n2', 'power']], [['n1', 'isolate']]] },
+  'no-leader': {
+    solution: [['cluster', 'split'], 1, ['n5', 'power']],
+    wrong: [[['n1', 'power'], 3, ['n2', 'power']], [['cluster', 'split']]],
+  },
+  'two-holders': { solution: [['c1', 'cut-off']], wrong: [[['n3', 'power']], [['c2', 'cut-off']]] },
+  'lost-write': { solution: everyMember('power'), wrong: [everyMember('kill'), [['n2', 'power']]] },
+  'live-lease': { solution: [['n3', 'stall'], 8, ['n3', 'release']], wrong: [[['n3', 'power']], [['n3', 'isolate']]] },
+};
+
+const byId = (id: string): Challenge => challenges.find((each) => each.id === id) as Challenge;
+
+describe.for(challenges)('the challenge $id', (challenge) => {
+  const { solution = [], wrong = [] } = attempts[challenge.id] ?? {};
+
+  it.for([0, 1.3])('is solved within its budget after %s s, and so is the link to that solution', async (wait) => {
+    const info = attempt(challenge, [wait, ...solution]);
+    expect(scoreOf(challenge, info)).toMatchObject({
+      status: 'solved',
+      faults: challenge.budget,
+      violation: { id: challenge.goal },
+    });
+    const spec = await specOfLink(new URL(`http://page/${await solutionAddress(challenge, info)}`));
+    const replayed = finished(spec as RunSpec);
+    expect([replayed.digest, scoreOf(challenge, replayed).status]).toEqual([info.digest, 'solved']);
+  });
+
+  it('is not solved by waiting, or by the obvious attempts', () => {
+    expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({ status: 'not violated', faults: 0, others: [] });
+    for (const moves of wrong) expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
+  });
+
+  it('is translated', () => {
+    const { title, task, hints, moral } = challenge;
+    expect(inChinese(() => [title, task, ...hints, moral].map(translated)).filter(hasEnglish)).toEqual([]);
+  });
+});
+
+describe('a score', () => {
+  it('is not given for more faults than the budget', () => {
+    const challenge = byId('no-leader');
+    expect(scoreOf(challenge, attempt(challenge, everyMember('power')))).toMatchObject({
+      status: 'over budget',
+      faults: 3,
+    });
+  });
+
+  it('is not given for a request by hand', () => {
+    const challenge = byId('two-holders');
+    expect(scoreOf(challenge, attempt(challenge, [['c1', 'call-delete']])).status).toBe('forbidden fault');
+  });
+
+  it('is not given for a link that adds a bug or changes the cluster', () => {
+    const challenge = byId('no-leader');
+    for (const options of [{ bugs: ['local-reads'] }, { members: 3 }]) {
+      const info = finished({ scenario: challenge.scenario, seed: '1', options: { ...options, durationMs: 3000 } });
+      expect(scoreOf(challenge, info).status).toBe('other run');
+    }
+  });
+});

@@ -1,0 +1,97 @@
+import { describe, expect, it } from 'vitest';
+import { openRun, runScenario } from '../../../sim/run/run.ts';
+import { clusterOf } from '../../../sim/services/etcd/service.ts';
+import { captionOf } from '../../../viz/inside/captions.ts';
+import { type RecordedMember, withPowerLoss, withRequest } from '../../../viz/inside/forks.ts';
+import { linkedRecording, positionLink, tour } from '../../../viz/inside/member_page.ts';
+import type { ChangeKind, MemberStep, RecordRequest } from '../../../viz/model/member_recording.ts';
+import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
+import { requestOf } from '../../../viz/worker/requests.ts';
+import { hasEnglish, inChinese } from '../languages.ts';
+
+const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
+const kindsOf = ({ recording }: RecordedMember): ChangeKind[] => recording.steps.map(({ change }) => change.kind);
+const first = (run: RecordedMember, kind: ChangeKind): MemberStep =>
+  run.recording.steps[kindsOf(run).indexOf(kind)] as MemberStep;
+
+const leader = recorded({ ...tour, toNs: 5_500_000_000 });
+
+describe('the recording of a member', () => {
+  it('follows a put to the disk and a read through ReadIndex', () => {
+    expect(kindsOf(leader).filter((kind) => kind !== 'acknowledged')).toEqual([
+      'start',
+      ...['request', 'append', 'replicate', 'walWrite', 'walSync', 'walSynced', 'commit', 'store', 'response'],
+      ...['walWrite', 'pagesWrite', 'metaWrite', 'metaSynced'],
+      ...['request', 'readIndex', 'readConfirmed', 'lookup', 'response'],
+    ]);
+  });
+
+  it('shows a WAL record in the page cache until its fsync completes', () => {
+    const lastRecord = (kind: ChangeKind) => first(leader, kind).state.wal.records.at(-1);
+    expect(lastRecord('replicate')?.entry).toBeUndefined();
+    expect(lastRecord('walSync')).toMatchObject({ entry: { label: 'put x = 2' }, isDurable: false });
+    expect(lastRecord('walSynced')).toMatchObject({ entry: { label: 'put x = 2' }, isDurable: true });
+  });
+
+  it('of a follower forwards a put, and acknowledges it only after the fsync', () => {
+    const follower = recorded({ ...tour, member: (leader.recording.member % 3) + 1, toNs: tour.fromNs + 1 });
+    const kinds = kindsOf(recorded(withRequest(follower, 0, { kind: 'put', key: 'k', value: 'v' })));
+    expect(kinds.slice(1, 11).join(' ')).toBe(
+      'request forward append walWrite walSync walSynced acknowledge commit store response',
+    );
+  });
+
+  it.for(['crash-storm', 'slow-disks'])('of %s changes nothing in the run, and has captions in both languages', (scenario) => {
+    const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
+    const run = openRun(request);
+    const { steps } = new MemberRecorder(run, clusterOf(run).faultContext.machine(1));
+    expect(run.close().info.digest).toBe(runScenario(request).info.digest);
+    expect(steps.length).toBeGreaterThan(50);
+    for (const step of new Map(steps.map((each) => [each.change.kind, each])).values()) {
+      expect(captionOf(step, 1).title).not.toMatch(/undefined|NaN/);
+      expect(hasEnglish(inChinese(() => captionOf(step, 1).detail))).toBe(false);
+    }
+  });
+
+  it('rejects a member that the run does not have', () => {
+    expect(() => recordMember({ ...tour, member: 4 })).toThrow(/from 1 to 3, got 4/);
+  });
+});
+
+describe('cutting the power', () => {
+  const cutAt = (index: number, mode: 'drop' | 'keep'): RecordedMember => {
+    const request = withPowerLoss(leader, index, mode);
+    return recorded({ ...request, toNs: request.toNs - 4_500_000_000 });
+  };
+  const kinds = kindsOf(leader);
+
+  it.for(kinds.slice(0, kinds.indexOf('metaSynced') + 1).map((kind, index) => ({ kind, index })))(
+    'after $kind leaves exactly what that step showed on disk',
+    ({ kind, index }) => {
+      const fork = cutAt(index, 'drop');
+      const { state, atNs } = leader.recording.steps[index] as MemberStep;
+      const crashIndex = kindsOf(fork).indexOf('crash');
+      expect(crashIndex).toBe(kind === 'request' ? index : index + 1);
+      expect(kindsOf(fork).slice(0, crashIndex)).toEqual(kinds.slice(0, crashIndex));
+      expect(first(fork, 'crash').atNs - atNs).toBeLessThanOrEqual(1);
+      const restarted = first(fork, 'readWal').state.memory;
+      const durable = state.wal.records.findLast(({ entry, isDurable }) => entry !== undefined && isDurable);
+      expect(restarted?.entries.at(-1)).toEqual(durable?.entry);
+      expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
+    },
+  );
+
+  it('keeps an unsynced entry if the user chooses so', () => {
+    const index = kinds.indexOf('walWrite');
+    expect(first(cutAt(index, 'drop'), 'crash').change).toMatchObject({ lostEntries: 1 });
+    expect(first(cutAt(index, 'keep'), 'readWal').state.memory?.entries.at(-1)?.label).toBe('put x = 2');
+  });
+
+  it('is a run that passes every check, and that a link reproduces', async () => {
+    const fork = cutAt(kinds.indexOf('response'), 'drop');
+    expect(runScenario(requestOf(fork.request.spec)).info.verdict.passed).toBe(true);
+    const index = kindsOf(fork).indexOf('crash');
+    const linked = await linkedRecording(new URL(`http://page/${await positionLink({ ...fork, index })}`));
+    expect(recordMember(linked.request).steps[linked.index]).toEqual(fork.recording.steps[index]);
+  });
+});
