@@ -9,7 +9,7 @@ import { prefersReducedMotion } from './picture.ts';
 
 /**
  * Where the view rests for a step's question, and for its answer. Each is the member's first step of that kind
- * from the time of the lesson step's event on. Null stands for its last step up to that time.
+ * from the time of the lesson step's event on. Null stands for its last step before that time.
  */
 export type Stops = readonly [question: ChangeKind | null, answer: ChangeKind | null];
 
@@ -50,7 +50,7 @@ export function stopsOf(
 ): readonly [question: number, answer: number] {
   const find = (event: number, kind: ChangeKind | null): number =>
     kind === null
-      ? steps.findLastIndex(({ atNs }) => atNs <= timeOf(run, event))
+      ? steps.findLastIndex(({ atNs }) => atNs < timeOf(run, event))
       : steps.findIndex(({ atNs, change }) => atNs >= timeOf(run, event) && change.kind === kind);
   return [find(at, question), find(shown, answer)];
 }

@@ -1,6 +1,7 @@
 /** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
+import { insideView } from '../inside/lesson_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import {
@@ -221,6 +222,15 @@ export const fsyncLoss: Lesson = {
     },
     { name: 'without the bug', scenario: 'bug-respond-before-fsync', seed: '1' },
   ],
+  view: insideView({
+    member: slow,
+    stops: [
+      [null, 'acknowledge'],
+      [null, 'readWal'],
+      [null, 'exit'],
+      [null, 'readWal'],
+    ],
+  }),
   steps: [
     {
       title: 'A slow disk',
@@ -231,12 +241,12 @@ export const fsyncLoss: Lesson = {
         t`The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
       question: {
         prompt: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
-        choices: ['After 0.1 s', 'Immediately, as if its disk were fast', 'Not at all'],
+        choices: ['After 0.1 s, when its fsync has completed', 'Immediately, as if its disk were fast', 'Never, because the leader stops waiting'],
         right: 1,
       },
       reveal: slowAcknowledges,
       answer:
-        'It acknowledges immediately. The entry is only in its page cache, where it can be read back as if it were on disk. (The inspector shows what a crash now would lose.)',
+        'It acknowledges immediately. The entry is only in its page cache, where it can be read back as if it were on disk.',
       assert: {
         claim: 'The member completed no fsync between the disk slowdown and its first acknowledgement.',
         holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
@@ -253,8 +263,8 @@ export const fsyncLoss: Lesson = {
         prompt: 'What does it find when it restarts?',
         choices: [
           'Everything that it had acknowledged',
-          'Only what an fsync had covered',
-          'Nothing: its disk is empty',
+          'Only what a completed fsync had covered',
+          'Nothing, because its WAL is now corrupt',
         ],
         right: 1,
       },
@@ -276,9 +286,9 @@ export const fsyncLoss: Lesson = {
       question: {
         prompt: 'What does the member do when a heartbeat carries that index as the commit index?',
         choices: [
-          'It accepts it, and gets the entries later',
-          'It panics: the commit index is beyond the end of its log',
-          'It requests a snapshot',
+          'It accepts the index, and gets the entries later',
+          'It panics, because its log is too short',
+          'It asks the leader for its whole database',
         ],
         right: 1,
       },
@@ -300,7 +310,7 @@ export const fsyncLoss: Lesson = {
         t`This is the same scenario without the bug: a member responds only after its fsync completes. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
         prompt: 'What does it find when it restarts this time?',
-        choices: ['It lacks some of them', 'It has all of them', 'It can’t start'],
+        choices: ['It lacks the last few that it acknowledged', 'It has every entry that it acknowledged', 'It has every entry that it ever received'],
         right: 1,
       },
       reveal: restarted,

@@ -41,7 +41,7 @@ describe('the recording of a member', () => {
     );
   });
 
-  it.for(['crash-storm', 'slow-disks'])('of %s changes nothing in the run, and has captions in both languages', (scenario) => {
+  it.for(['crash-storm', 'defrag-storm'])('of %s changes nothing in the run, and has captions in both languages', (scenario) => {
     const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
     const run = openRun(request);
     const { steps } = new MemberRecorder(run, clusterOf(run).faultContext.machine(1));

@@ -15,6 +15,7 @@ import {
 } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
+import { mvcc, writeAheadLog } from '../../../viz/lessons/storage.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
@@ -25,12 +26,12 @@ import { simulateRuns } from './simulate_runs.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
-const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
+const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
 
 describe('lessons', () => {
-  it('number twenty-two, with unique ids and existing scenarios and bugs', () => {
-    expect(lessons).toHaveLength(22);
-    expect(new Set(lessons.map(({ id }) => id)).size).toBe(22);
+  it('number twenty-four, with unique ids and existing scenarios and bugs', () => {
+    expect(lessons).toHaveLength(24);
+    expect(new Set(lessons.map(({ id }) => id)).size).toBe(24);
     for (const { runs } of lessons) {
       for (const { scenario, bugs = [] } of runs) {
         expect(findScenario(scenario), scenario).toBeDefined();

@@ -557,7 +557,6 @@ const fsync: StatementChecks[] = [
       w.during(`${w.laneName(w.shown)} write`, /wal/),
       !w.during(`${w.laneName(w.shown)} syncDone`),
     ],
-    '(The inspector shows what a crash now would lose.)': general,
   },
   {
     '{} loses power.': (w, it) => w.is(w.at, `${it} crash drop`),
