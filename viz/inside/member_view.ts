@@ -307,7 +307,7 @@ export class MemberView {
       h('div', { role: 'group', 'aria-label': t`Member` }, ...members),
       recording.clients === 0
         ? null
-        : h('div', { role: 'group', 'aria-label': t`Send a request` }, h('label', {}, t`Key`, this.key), ...requests),
+        : h('div', { role: 'group', 'aria-label': t`Requests` }, h('label', {}, t`Key`, this.key), ...requests),
     );
   }
 }

@@ -139,10 +139,10 @@ export const writeAheadLog: Lesson = {
       },
       reveal: batchCommitted,
       answer:
-        'It writes three new pages and syncs them, so the old tree stays intact. Then a single *meta page* switches to the new tree. The same commit saves the *consistent index*, 14: the last entry whose change the backend contains.',
+        'It writes four new pages and syncs them, so the old tree stays intact. Then a single *meta page* switches to the new tree. The same commit saves the *consistent index*, 14: the last entry whose change the backend contains.',
       assert: {
-        claim: 'The commit wrote three pages and a meta page, and left the rest of the file alone.',
-        holds: (scene) => during(scene, backendWrite) === 4,
+        claim: 'The commit wrote four pages and a meta page, and left the rest of the file alone.',
+        holds: (scene) => during(scene, backendWrite) === 5,
       },
     },
     {

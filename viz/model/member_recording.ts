@@ -180,7 +180,7 @@ export interface DatabaseView {
   readonly path: readonly PageView[];
   readonly leaves: readonly PageView[];
   readonly leafCount: number;
-  /** The pages whose contents in the page cache differ from those on disk. */
+  /** The pages that have been written to the page cache, and not synced. */
   readonly unsynced: readonly PageView[];
   /** The size of the copy that a defragmentation is writing, or 0. */
   readonly copyBytes: number;

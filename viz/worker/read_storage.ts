@@ -249,8 +249,11 @@ export interface DecodedDatabase {
   readonly pageOfRevision: ReadonlyMap<number, number>;
 }
 
-/** Reads the backend's file. */
-export function readBackend(disk: VirtualDisk, isSyncing: boolean): DecodedDatabase {
+/**
+ * Reads the backend's file. `written` has the offsets of the writes since its last sync. The bytes alone do not
+ * show all of those, because a free page can be written with the contents that it already has.
+ */
+export function readBackend(disk: VirtualDisk, isSyncing: boolean, written: ReadonlySet<number>): DecodedDatabase {
   const cachedBytes = disk.peek(dbPath) ?? emptyBytes;
   const durableBytes = disk.peekDurable(dbPath) ?? emptyBytes;
   const [cached, durable] = [decodeFile(cachedBytes), decodeFile(durableBytes)];
@@ -265,7 +268,7 @@ export function readBackend(disk: VirtualDisk, isSyncing: boolean): DecodedDatab
   for (let id = 0; pageBytes > 0 && (id + 1) * pageBytes <= cachedBytes.length; id++) {
     const start = id * pageBytes;
     const bytes = cachedBytes.subarray(start, start + pageBytes);
-    if (bytes.every((byte, at) => byte === durableBytes[start + at])) continue;
+    if (!written.has(start) && bytes.every((byte, at) => byte === durableBytes[start + at])) continue;
     const known = cached.pages.get(id);
     const whole = known === undefined ? withOverflow(cachedBytes, id, pageBytes) : null;
     const page = known ?? (whole === null ? barePage(id, 'other') : unlinkedPage(whole, id));

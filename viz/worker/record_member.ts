@@ -120,6 +120,8 @@ export class MemberRecorder implements MemberProbe {
   private seenEvents = 0;
   /** The paths of the syncs that have started and not completed. */
   private syncing: string[] = [];
+  /** The offsets at which the database file was written since its last sync. */
+  private readonly pageWrites = new Set<number>();
   private wal: WalView;
   private database: DecodedDatabase;
   private readonly requests = new Map<RequestEnvelope, RequestView>();
@@ -213,7 +215,7 @@ export class MemberRecorder implements MemberProbe {
       this.steps.push({ change, atNs, events: trace.length, state: this.last, crashPoint });
   }
 
-  /** Returns the new trace events on the member's lane, and keeps track of its syncs. */
+  /** Returns the new trace events on the member's lane, and keeps track of its writes and syncs. */
   private takeEvents(): number[] {
     const { trace } = this.run;
     const events: number[] = [];
@@ -222,6 +224,9 @@ export class MemberRecorder implements MemberProbe {
       if (trace.lanes[event] !== this.process.number) continue;
       events.push(event);
       const kind = trace.kinds[event];
+      const isOfDatabase = (kind === Kind.write || kind === Kind.syncDone) && trace.text(event, 0) === dbPath;
+      if (isOfDatabase && kind === Kind.write) this.pageWrites.add(trace.arg(event, 1));
+      else if (isOfDatabase || kind === Kind.crash) this.pageWrites.clear();
       if (kind === Kind.crash) this.syncing = [];
       else if (kind === Kind.syncStart) this.syncing.push(trace.text(event, 0));
       else if (kind === Kind.syncDone) this.syncing.splice(this.syncing.indexOf(trace.text(event, 0)), 1);
@@ -236,7 +241,7 @@ export class MemberRecorder implements MemberProbe {
 
   private readDatabase(): DecodedDatabase {
     const isSyncing = this.syncing.some((path) => path.startsWith(dbPath));
-    return readBackend(this.process.disk, isSyncing);
+    return readBackend(this.process.disk, isSyncing, this.pageWrites);
   }
 
   private sample(site: FailpointSite | null): MemberInternals {

@@ -87,10 +87,10 @@ export const wal: StatementChecks[] = [
     'They form a *B+tree*: a search tree whose leaves hold the records.': (w) =>
       step(w, 'response').state.database.leafCount > 1,
     'After 100 ms, n1 commits the batch to this file.': (w) => w.ms(w.at, w.next('write', /db$/)) === 100,
-    'It writes three new pages and syncs them, so the old tree stays intact.': (w) => {
+    'It writes four new pages and syncs them, so the old tree stays intact.': (w) => {
       const { unsynced, pages } = step(w, 'pagesWrite').state.database;
       return [
-        unsynced.length === 3,
+        unsynced.length === 4,
         ...unsynced.map(({ id }) => (pages[id]?.kind ?? 'free') === 'free'),
         lastOfX(step(w, 'metaWrite')) === '1',
       ];
