@@ -147,11 +147,11 @@ class StepDrawing {
       tier('memory', t`Memory`, t`ends with the process`, isEnd, this.memoryParts(memory)),
       tier('cache', t`Page cache`, t`written, not synced`, isCrash, [
         this.part('cachedWal', t`WAL`, this.cachedWal(cache)),
-        this.part('cachedDb', t`Database`, this.cachedPages(cache.database)),
+        this.part('cachedDb', t`Backend database`, this.cachedPages(cache.database)),
       ]),
       tier('disk', t`Disk`, t`durable`, false, [
         this.part('wal', t`WAL`, this.durableWal(), state.wal.isSyncing),
-        this.part('db', t`Database`, this.database(), state.database.isSyncing),
+        this.part('db', t`Backend database`, this.database(), state.database.isSyncing),
       ]),
     ];
   }
