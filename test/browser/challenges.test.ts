@@ -5,7 +5,9 @@ import { describePage } from './viewer_fixture.ts';
 
 describePage('a challenge', (stage) => {
   it('is played on the stage, scored by the checkers, and scored again from its link', async () => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#challenges`, { reducedMotion: 'reduce' });
+    const { page, errors } = await stage.browser.open(`${stage.home}#challenges`, {
+      reducedMotion: 'reduce',
+    });
     await page.waitForSelector('.lesson-card');
     expect(await page.locator('.lesson-card').count()).toBe(5);
     expect(await axeViolations(page)).toEqual([]);
@@ -14,7 +16,10 @@ describePage('a challenge', (stage) => {
     await check.press('Enter');
     await page.waitForSelector('.challenge-result[data-status="not violated"]');
     await page.locator('.ring-machines [data-lane="2"]').first().press('Enter');
-    await page.getByRole('menuitem', { name: /isolate|partition/ }).first().click();
+    await page
+      .getByRole('menuitem', { name: /isolate|partition/ })
+      .first()
+      .click();
     await page.waitForSelector('.challenge-faults li');
     expect(await page.textContent('.challenge-faults b')).toBe('Faults: 1 of 1');
     await check.click();

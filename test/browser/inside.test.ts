@@ -16,7 +16,8 @@ const textOf = async (page: Page, part: string): Promise<string> =>
 
 /** Presses the right arrow key until the view shows a step of this kind. */
 async function stepTo(page: Page, kind: string): Promise<void> {
-  for (let left = 30; left > 0 && (await stepOf(page)) !== kind; left--) await page.keyboard.press('ArrowRight');
+  for (let left = 30; left > 0 && (await stepOf(page)) !== kind; left--)
+    await page.keyboard.press('ArrowRight');
   expect(await stepOf(page)).toBe(kind);
 }
 
@@ -45,7 +46,9 @@ describePage('the view inside a member', (stage) => {
     const { page, errors } = await stage.browser.open(`${stage.home}#inside`, reduced);
     await page.waitForSelector('[data-step=start]');
     await stepTo(page, 'walWrite');
-    expect([await textOf(page, 'cachedWal'), await textOf(page, 'wal')].map((text) => text.includes('put x = 2'))).toEqual([true, false]);
+    expect(
+      [await textOf(page, 'cachedWal'), await textOf(page, 'wal')].map((text) => text.includes('put x = 2')),
+    ).toEqual([true, false]);
     expect(await page.evaluate('document.getAnimations().length')).toBe(0);
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
     await page.getByRole('button', { name: 'Cut the power' }).press('Enter');
@@ -69,7 +72,9 @@ describePage('the view inside a member', (stage) => {
 
   it('plays by itself and moves items, unless motion is reduced', async () => {
     const { page } = await stage.browser.open(`${stage.home}#inside`);
-    await page.waitForFunction(`document.querySelector('.tiers')?.getAnimations({ subtree: true }).length > 0`);
+    await page.waitForFunction(
+      `document.querySelector('.tiers')?.getAnimations({ subtree: true }).length > 0`,
+    );
     await page.close();
   });
 
@@ -92,21 +97,25 @@ describePage('the view inside a member', (stage) => {
     await page.close();
   });
 
-  it.for(['wal', 'fsync', 'mvcc'])('shows the subject of each step of the lesson %s, on a laptop and a phone', async (id) => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#lesson=${id}`, reduced);
-    await page.waitForSelector('.member-view[data-step]');
-    expect(await axeViolations(page)).toEqual([]);
-    for (const size of [laptop, phone]) {
-      await page.setViewportSize(size);
-      while ((await page.locator('.lesson-next').count()) > 0) {
-        if ((await page.locator('.lesson-answer').count()) === 0) await page.locator('.lesson-show').click();
-        await page.waitForSelector('.member-view[data-step]');
-        expect(await pictureProblems(page), (await page.textContent('.lesson h3')) ?? '').toEqual([]);
-        await page.locator('.lesson-next').click();
+  it.for(['wal', 'fsync', 'mvcc'])(
+    'shows the subject of each step of the lesson %s, on a laptop and a phone',
+    async (id) => {
+      const { page, errors } = await stage.browser.open(`${stage.home}#lesson=${id}`, reduced);
+      await page.waitForSelector('.member-view[data-step]');
+      expect(await axeViolations(page)).toEqual([]);
+      for (const size of [laptop, phone]) {
+        await page.setViewportSize(size);
+        while ((await page.locator('.lesson-next').count()) > 0) {
+          if ((await page.locator('.lesson-answer').count()) === 0)
+            await page.locator('.lesson-show').click();
+          await page.waitForSelector('.member-view[data-step]');
+          expect(await pictureProblems(page), (await page.textContent('.lesson h3')) ?? '').toEqual([]);
+          await page.locator('.lesson-next').click();
+        }
+        if (size === laptop) await page.locator('.lesson-steps button').first().click();
       }
-      if (size === laptop) await page.locator('.lesson-steps button').first().click();
-    }
-    expect(errors).toEqual([]);
-    await page.close();
-  });
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
 });

@@ -45,37 +45,49 @@ function attempt(challenge: Challenge, moves: readonly Move[]): RunInfo {
 const everyMember = (entry: string): Move[] => ['n1', 'n2', 'n3'].map((name) => [name, entry]);
 
 /** By challenge: what its last hint says, and attempts that look promising but fail. */
-const attempts: Readonly<Record<string, { solution: readonly Move[]; wrong: readonly (readonly Move[])[] }>> = {
-  'stale-read': { solution: [['n2', 'isolate']], wrong: [[['n2', 'power']], [['n1', 'isolate']]] },
-  'no-leader': {
-    solution: [['cluster', 'split'], 1, ['n5', 'power']],
-    wrong: [[['n1', 'power'], 3, ['n2', 'power']], [['cluster', 'split']]],
-  },
-  'two-holders': { solution: [['c1', 'cut-off']], wrong: [[['n3', 'power']], [['c2', 'cut-off']]] },
-  'lost-write': { solution: everyMember('power'), wrong: [everyMember('kill'), [['n2', 'power']]] },
-  'live-lease': { solution: [['n3', 'stall'], 8, ['n3', 'release']], wrong: [[['n3', 'power']], [['n3', 'isolate']]] },
-};
+const attempts: Readonly<Record<string, { solution: readonly Move[]; wrong: readonly (readonly Move[])[] }>> =
+  {
+    'stale-read': { solution: [['n2', 'isolate']], wrong: [[['n2', 'power']], [['n1', 'isolate']]] },
+    'no-leader': {
+      solution: [['cluster', 'split'], 1, ['n5', 'power']],
+      wrong: [[['n1', 'power'], 3, ['n2', 'power']], [['cluster', 'split']]],
+    },
+    'two-holders': { solution: [['c1', 'cut-off']], wrong: [[['n3', 'power']], [['c2', 'cut-off']]] },
+    'lost-write': { solution: everyMember('power'), wrong: [everyMember('kill'), [['n2', 'power']]] },
+    'live-lease': {
+      solution: [['n3', 'stall'], 8, ['n3', 'release']],
+      wrong: [[['n3', 'power']], [['n3', 'isolate']]],
+    },
+  };
 
 const byId = (id: string): Challenge => challenges.find((each) => each.id === id) as Challenge;
 
 describe.for(challenges)('the challenge $id', (challenge) => {
   const { solution = [], wrong = [] } = attempts[challenge.id] ?? {};
 
-  it.for([0, 1.3])('is solved within its budget after %s s, and so is the link to that solution', async (wait) => {
-    const info = attempt(challenge, [wait, ...solution]);
-    expect(scoreOf(challenge, info)).toMatchObject({
-      status: 'solved',
-      faults: challenge.budget,
-      violation: { id: challenge.goal },
-    });
-    const spec = await specOfLink(new URL(`http://page/${await solutionAddress(challenge, info)}`));
-    const replayed = finished(spec as RunSpec);
-    expect([replayed.digest, scoreOf(challenge, replayed).status]).toEqual([info.digest, 'solved']);
-  });
+  it.for([0, 1.3])(
+    'is solved within its budget after %s s, and so is the link to that solution',
+    async (wait) => {
+      const info = attempt(challenge, [wait, ...solution]);
+      expect(scoreOf(challenge, info)).toMatchObject({
+        status: 'solved',
+        faults: challenge.budget,
+        violation: { id: challenge.goal },
+      });
+      const spec = await specOfLink(new URL(`http://page/${await solutionAddress(challenge, info)}`));
+      const replayed = finished(spec as RunSpec);
+      expect([replayed.digest, scoreOf(challenge, replayed).status]).toEqual([info.digest, 'solved']);
+    },
+  );
 
   it('is not solved by waiting, or by the obvious attempts', () => {
-    expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({ status: 'not violated', faults: 0, others: [] });
-    for (const moves of wrong) expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
+    expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({
+      status: 'not violated',
+      faults: 0,
+      others: [],
+    });
+    for (const moves of wrong)
+      expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
   });
 
   it('is translated', () => {
@@ -101,7 +113,11 @@ describe('a score', () => {
   it('is not given for a link that adds a bug or changes the cluster', () => {
     const challenge = byId('no-leader');
     for (const options of [{ bugs: ['local-reads'] }, { members: 3 }]) {
-      const info = finished({ scenario: challenge.scenario, seed: '1', options: { ...options, durationMs: 3000 } });
+      const info = finished({
+        scenario: challenge.scenario,
+        seed: '1',
+        options: { ...options, durationMs: 3000 },
+      });
       expect(scoreOf(challenge, info).status).toBe('other run');
     }
   });

@@ -86,7 +86,9 @@ export const challenges: readonly Challenge[] = [
     hints: [
       translatable('Crashing a member does not help: a new leader extends every lease.'),
       translatable('The holder does not check its lease while it works. What makes a lease expire?'),
-      translatable('Cut the holder off from every member, soon after it has taken the lock. c1 takes it first.'),
+      translatable(
+        'Cut the holder off from every member, soon after it has taken the lock. c1 takes it first.',
+      ),
     ],
     moral: translatable(
       'A lock with a lease cannot stop a holder that does not know it has lost the lock. The protected resource must check a fencing token.',
@@ -152,7 +154,14 @@ export function challengeAddress({ id, scenario, bugs }: Challenge): string {
 }
 
 /** Faults that change the rules or do the workload's job, instead of breaking the environment. */
-const forbiddenKinds: ReadonlySet<string> = new Set(['call', 'hostile', 'flood', 'forge', 'switchBug', 'atlas']);
+const forbiddenKinds: ReadonlySet<string> = new Set([
+  'call',
+  'hostile',
+  'flood',
+  'forge',
+  'switchBug',
+  'atlas',
+]);
 
 function isGiven({ isFsyncOff }: Challenge, fault: ScheduledFault): boolean {
   return isFsyncOff === true && (fault.kind === 'atlas' || (fault.kind === 'disk' && fault.lyingSync));
@@ -168,7 +177,10 @@ export function countedFaults(challenge: Challenge, schedule: readonly Scheduled
     if (isAnnotation(fault) || builtInFaults.isRepair(fault) || isGiven(challenge, fault)) continue;
     const last = groups.at(-1);
     const isOtherDirection =
-      last?.length === 1 && fault.kind === 'partition' && last[0]?.kind === 'partition' && last[0].atNs === fault.atNs;
+      last?.length === 1 &&
+      fault.kind === 'partition' &&
+      last[0]?.kind === 'partition' &&
+      last[0].atNs === fault.atNs;
     if (isOtherDirection) last.push(fault);
     else groups.push([fault]);
   }
@@ -200,6 +212,7 @@ export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule
   // With lying disks etcd guarantees nothing, so the checkers list what they find as expected.
   const found = [...verdict.violations, ...(verdict.damage?.expected ?? [])];
   const violation = found.find(({ id }) => id === challenge.goal);
-  if (violation !== undefined) return { status: faults <= challenge.budget ? 'solved' : 'over budget', faults, violation };
+  if (violation !== undefined)
+    return { status: faults <= challenge.budget ? 'solved' : 'over budget', faults, violation };
   return { status: 'not violated', faults, others: [...new Set(verdict.violations.map(({ id }) => id))] };
 }

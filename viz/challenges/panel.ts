@@ -10,7 +10,14 @@ import { runLive } from '../model/run_source.ts';
 import { reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from '../page/header.ts';
-import { type Challenge, challenges, challengeStartNs, countedFaults, type Score, scoreOf } from './challenges.ts';
+import {
+  type Challenge,
+  challenges,
+  challengeStartNs,
+  countedFaults,
+  type Score,
+  scoreOf,
+} from './challenges.ts';
 import '../style/challenges.css';
 
 /** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
@@ -113,7 +120,10 @@ function describeScore(challenge: Challenge, score: Score, info: RunInfo): Child
         line(t`A challenge does not allow this: ${describeFaults([score.fault], info)}`),
       ];
     case 'other run':
-      return [head(t`This attempt does not count`), line(t`The link changes the challenge’s cluster or workload.`)];
+      return [
+        head(t`This attempt does not count`),
+        line(t`The link changes the challenge’s cluster or workload.`),
+      ];
   }
 }
 
@@ -146,7 +156,9 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
     replaceChildren(
       result,
       ...describeScore(challenge, score, info),
-      isSolved && session.live ? h('a', { class: 'challenge-link', href: link.href }, t`Link to this solution`) : null,
+      isSolved && session.live
+        ? h('a', { class: 'challenge-link', href: link.href }, t`Link to this solution`)
+        : null,
     );
     result.scrollIntoView({ block: 'nearest' });
   };
@@ -156,7 +168,8 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
     const bytes = await runLive(attemptSpec(session.model.info), () => undefined);
     await showScore((await readRunFile(bytes, () => undefined)).info);
   };
-  const onCheck = (): void => void check().catch((error: unknown) => replaceChildren(result, reasonOf(error)));
+  const onCheck = (): void =>
+    void check().catch((error: unknown) => replaceChildren(result, reasonOf(error)));
   const hints = challenge.hints.map((hint, at) =>
     h('details', {}, h('summary', {}, t`Hint ${at + 1}`), h('p', {}, translated(hint))),
   );
@@ -177,8 +190,14 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
       h(
         'div',
         { class: 'challenge-buttons' },
-        session.live ? h('button', { type: 'button', class: 'primary', onclick: onCheck }, t`Check my attempt`) : null,
-        h('a', { class: 'plain', href: `#challenge=${challenge.id}` }, session.live ? t`Start again` : t`Try it yourself`),
+        session.live
+          ? h('button', { type: 'button', class: 'primary', onclick: onCheck }, t`Check my attempt`)
+          : null,
+        h(
+          'a',
+          { class: 'plain', href: `#challenge=${challenge.id}` },
+          session.live ? t`Start again` : t`Try it yourself`,
+        ),
       ),
       result,
       ...hints,

@@ -61,5 +61,7 @@ export function withPowerLoss(recorded: RecordedMember, index: number, mode: Pow
 export function withRequest(recorded: RecordedMember, index: number, request: ClientCall): RecordRequest {
   const { member, steps } = recorded.recording;
   const atNs = (steps[index] as MemberStep).atNs + 1;
-  return fork(recorded, index, [{ atNs, kind: 'call', client: 1, request: { ...request, via: member } as ClientCall }]);
+  return fork(recorded, index, [
+    { atNs, kind: 'call', client: 1, request: { ...request, via: member } as ClientCall },
+  ]);
 }

@@ -73,7 +73,10 @@ export function insideView(plan: InsidePlan): (scenes: readonly Scene[]) => Less
       if (call !== calls) return;
       const target = stopsOf(recorded.recording.steps, scene, stops)[Number(isAnswered)] as number;
       const isPlayed = rested >= 0 && rested < target && !prefersReducedMotion();
-      view.open({ ...recorded, index: isPlayed ? Math.max(rested, target - playedStepsMax) : target }, target);
+      view.open(
+        { ...recorded, index: isPlayed ? Math.max(rested, target - playedStepsMax) : target },
+        target,
+      );
       rested = target;
       if (isPlayed) await view.play(lessonSpeed);
     };

@@ -26,17 +26,26 @@ export async function positionLink({ request, recording, index }: ViewPosition):
 /** Returns the request and the step that a link names. Throws an Error if its fault schedule is corrupt. */
 export async function linkedRecording(address: URL): Promise<Omit<ViewPosition, 'recording'>> {
   const params = linkParams(address);
-  const whole = (name: string): number => Math.max(0, Math.floor(Number(params.get(name)?.replace(/^n/, '')))) || 0;
+  const whole = (name: string): number =>
+    Math.max(0, Math.floor(Number(params.get(name)?.replace(/^n/, '')))) || 0;
   const spec = await specOfLink(address);
   const index = whole('step');
-  const request = recordingFrom(spec ?? tour.spec, whole('inside'), spec === null ? tour.fromNs : whole('at'));
+  const request = recordingFrom(
+    spec ?? tour.spec,
+    whole('inside'),
+    spec === null ? tour.fromNs : whole('at'),
+  );
   return { request: { ...request, stepsMax: request.stepsMax + Math.min(index, request.stepsMax) }, index };
 }
 
 /** A button that copies a link to whatever the view shows. */
 function linkButton(view: MemberView): HTMLElement {
   let position: ViewPosition | null = null;
-  const copy = h('button', { type: 'button', class: 'plain member-link', 'aria-live': 'polite' }, t`Copy link`);
+  const copy = h(
+    'button',
+    { type: 'button', class: 'plain member-link', 'aria-live': 'polite' },
+    t`Copy link`,
+  );
   view.onMove = (next) => {
     position = next;
     copy.textContent = t`Copy link`;
@@ -78,9 +87,16 @@ export async function memberPage(address: URL): Promise<HTMLElement> {
 }
 
 /** Opens a dialog that shows a member of a run from `fromNs` on. Member 0 stands for the leader. */
-export async function openMemberDialog({ info, trace }: RunModel, member: number, fromNs: number): Promise<void> {
+export async function openMemberDialog(
+  { info, trace }: RunModel,
+  member: number,
+  fromNs: number,
+): Promise<void> {
   const view = new MemberView(false);
-  const dialog = h('dialog', { class: 'member-page member-dialog', 'aria-labelledby': 'member-dialog-title' });
+  const dialog = h('dialog', {
+    class: 'member-page member-dialog',
+    'aria-labelledby': 'member-dialog-title',
+  });
   dialog.append(
     h(
       'div',

@@ -48,7 +48,12 @@ export class MemberView {
   private readonly title = h('p', { class: 'member-title' }, t`loading`);
   private readonly detail = h('p', { class: 'member-detail' });
   private readonly clock = h('span', { class: 'member-clock' });
-  private readonly slider = h('input', { type: 'range', min: 0, max: 0, 'aria-label': t`Step in the recording` });
+  private readonly slider = h('input', {
+    type: 'range',
+    min: 0,
+    max: 0,
+    'aria-label': t`Step in the recording`,
+  });
   private readonly go = h('button', { type: 'button', class: 'plain member-go' }, t`Play`);
   private readonly cut = h('button', { type: 'button', class: 'member-cut' }, t`\u26a1 Cut the power`);
   private readonly undo = h('button', { type: 'button', class: 'plain member-undo', hidden: true }, t`Undo`);
@@ -179,7 +184,8 @@ export class MemberView {
     // A run's page has shortcuts of its own, which would act on the hidden timeline.
     if (!event.key.startsWith('Page')) event.stopPropagation();
     if (isField || event.altKey || event.ctrlKey || event.metaKey) return;
-    if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') this.stepBy(event.key === 'ArrowLeft' ? -1 : 1);
+    if (event.key === 'ArrowLeft' || event.key === 'ArrowRight')
+      this.stepBy(event.key === 'ArrowLeft' ? -1 : 1);
     else if (event.key === ' ' && event.target === this.picture.element) this.togglePlayback();
     else return;
     event.preventDefault();
@@ -197,7 +203,11 @@ export class MemberView {
     const { memory } = step.state;
     const isFork = this.parents.length > 0;
     const role = memory === null ? t`down` : translated(plainName(memory.role));
-    replaceChildren(this.title, h('span', { class: 'member-name' }, `n${recording.member} \u00b7 ${role}`), title);
+    replaceChildren(
+      this.title,
+      h('span', { class: 'member-name' }, `n${recording.member} \u00b7 ${role}`),
+      title,
+    );
     this.detail.textContent = this.isInLesson && !isFork ? '' : detail;
     this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated);
     this.slider.max = String(this.lastIndex);
@@ -251,7 +261,11 @@ export class MemberView {
   private async cutPower(): Promise<void> {
     const { position } = this;
     if (position === null || this.step(position).state.memory === null) return;
-    await this.fork(position, withPowerLoss(position, position.index, this.mode.value as PowerLossMode), 'crash');
+    await this.fork(
+      position,
+      withPowerLoss(position, position.index, this.mode.value as PowerLossMode),
+      'crash',
+    );
   }
 
   private send(kind: 'put' | 'get' | 'delete' | 'compact' | 'defragment'): void {
@@ -283,7 +297,9 @@ export class MemberView {
     const { position } = this;
     if (position === null) return;
     const { atNs } = this.step(position);
-    void this.load({ ...position.request, member }, (steps) => steps.findLastIndex((step) => step.atNs <= atNs));
+    void this.load({ ...position.request, member }, (steps) =>
+      steps.findLastIndex((step) => step.atNs <= atNs),
+    );
   }
 
   private drawTools({ recording }: ViewPosition): void {
@@ -307,7 +323,12 @@ export class MemberView {
       h('div', { role: 'group', 'aria-label': t`Member` }, ...members),
       recording.clients === 0
         ? null
-        : h('div', { role: 'group', 'aria-label': t`Requests` }, h('label', {}, t`Key`, this.key), ...requests),
+        : h(
+            'div',
+            { role: 'group', 'aria-label': t`Requests` },
+            h('label', {}, t`Key`, this.key),
+            ...requests,
+          ),
     );
   }
 }

@@ -91,9 +91,17 @@ interface ItemOptions {
   readonly title?: string;
 }
 
-function item(classes: string, { key, from, isFocus, title }: ItemOptions, ...children: Child[]): HTMLElement {
+function item(
+  classes: string,
+  { key, from, isFocus, title }: ItemOptions,
+  ...children: Child[]
+): HTMLElement {
   const focus = isFocus === true ? ' is-focus' : '';
-  return h('div', { class: `item ${classes}${focus}`, 'data-key': key, 'data-from': from, title }, ...children);
+  return h(
+    'div',
+    { class: `item ${classes}${focus}`, 'data-key': key, 'data-from': from, title },
+    ...children,
+  );
 }
 
 const number = (value: number): HTMLElement => h('b', {}, String(value));
@@ -227,10 +235,9 @@ class StepDrawing {
         );
       }),
       note(
-        [
-          t`commit index ${commit}`,
-          ...followers.map(({ member, match }) => t`n${member} has ${match}`),
-        ].join(' \u00b7 '),
+        [t`commit index ${commit}`, ...followers.map(({ member, match }) => t`n${member} has ${match}`)].join(
+          ' \u00b7 ',
+        ),
       ),
     ];
   }
@@ -359,7 +366,12 @@ class StepDrawing {
   }
 
   private pageHead(page: PageView): HTMLElement {
-    return h('span', { class: 'page-head' }, h('i', { class: `page-${page.kind}` }, String(page.id)), pageName(page));
+    return h(
+      'span',
+      { class: 'page-head' },
+      h('i', { class: `page-${page.kind}` }, String(page.id)),
+      pageName(page),
+    );
   }
 
   private database(): Child[] {
@@ -399,7 +411,11 @@ class StepDrawing {
       t`consistent index ${consistentIndex}`,
     ];
     return [
-      row(tag(t`pages`), ...cells, pageCount > pages.length ? tag(t`${pageCount - pages.length} more`) : null),
+      row(
+        tag(t`pages`),
+        ...cells,
+        pageCount > pages.length ? tag(t`${pageCount - pages.length} more`) : null,
+      ),
       h(
         'div',
         { class: 'tree' },

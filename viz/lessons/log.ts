@@ -241,7 +241,11 @@ export const fsyncLoss: Lesson = {
         t`The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
       question: {
         prompt: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
-        choices: ['After 0.1 s, when its fsync has completed', 'Immediately, as if its disk were fast', 'Never, because the leader stops waiting'],
+        choices: [
+          'After 0.1 s, when its fsync has completed',
+          'Immediately, as if its disk were fast',
+          'Never, because the leader stops waiting',
+        ],
         right: 1,
       },
       reveal: slowAcknowledges,
@@ -310,7 +314,11 @@ export const fsyncLoss: Lesson = {
         t`This is the same scenario without the bug: a member responds only after its fsync completes. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
         prompt: 'What does it find when it restarts this time?',
-        choices: ['It lacks the last few that it acknowledged', 'It has every entry that it acknowledged', 'It has every entry that it ever received'],
+        choices: [
+          'It lacks the last few that it acknowledged',
+          'It has every entry that it acknowledged',
+          'It has every entry that it ever received',
+        ],
         right: 1,
       },
       reveal: restarted,

@@ -26,7 +26,8 @@ const request = event('requestDeliver', (run, at) => nsOf(run, at) > startNs);
 const response = event('responseSend');
 
 const isOfWal = (run: RunModel, at: number): boolean => run.trace.text(at, 0).endsWith('.wal');
-const isOfBackend = (run: RunModel, at: number): boolean => run.trace.text(at, 0).startsWith('member/snap/db');
+const isOfBackend = (run: RunModel, at: number): boolean =>
+  run.trace.text(at, 0).startsWith('member/snap/db');
 
 const walSynced = event('syncDone', isOfWal);
 const backendWrite = event('write', isOfBackend);
@@ -38,7 +39,8 @@ const batchCommitted = thereafter(backendSynced, backendSynced);
 const member = (run: RunModel): number => laneOf(run, request(run, -1));
 
 /** Counts the events of the step's member between its question and its answer. */
-const during = ({ run, at, shown }: Scene, find: EventFinder): number => count(run, onItsLane(find), at, shown);
+const during = ({ run, at, shown }: Scene, find: EventFinder): number =>
+  count(run, onItsLane(find), at, shown);
 
 /** Returns the size that the writes up to the event `last` have given a file of the member. */
 function sizeOf(run: RunModel, path: string, last: number): number {
@@ -165,7 +167,8 @@ export const writeAheadLog: Lesson = {
         'This power loss has wiped out the page cache, so the log ends at entry 14. No guarantee is broken, because c1 never got a response.',
       assert: {
         claim: 'The member recovered 14 entries, and had not responded to the put.',
-        holds: (scene) => arg(scene.run, scene.shown, 'recovered', 'entries') === 14 && during(scene, response) === 0,
+        holds: (scene) =>
+          arg(scene.run, scene.shown, 'recovered', 'entries') === 14 && during(scene, response) === 0,
       },
     },
     {
@@ -184,7 +187,8 @@ export const writeAheadLog: Lesson = {
         right: 2,
       },
       reveal: event('recovered'),
-      answer: 'The backend has x = 2, and its consistent index is still 14. The acknowledged put is missing from it.',
+      answer:
+        'The backend has x = 2, and its consistent index is still 14. The acknowledged put is missing from it.',
       assert: {
         claim: 'The backend was not written between the response and the power loss.',
         holds: ({ run, at }) => count(run, backendWrite, at, event('crash')(run, at)) === 0,
@@ -218,7 +222,6 @@ export const writeAheadLog: Lesson = {
 };
 
 // --- Lesson: MVCC
-
 
 const compaction = event(
   'requestDeliver',
@@ -355,7 +358,8 @@ export const mvcc: Lesson = {
         right: 2,
       },
       reveal: response,
-      answer: 'It gets the error “required revision has been compacted”. A member never substitutes another revision for the requested one.',
+      answer:
+        'It gets the error “required revision has been compacted”. A member never substitutes another revision for the requested one.',
       assert: {
         claim: 'The read failed because its revision was compacted.',
         holds: ({ run, at }) => requestedAt(run, at)?.result.includes('compacted') === true,
@@ -382,7 +386,8 @@ export const mvcc: Lesson = {
       assert: {
         claim: 'Only the leader replaced its file, and the new one is smaller.',
         holds: ({ run, at, shown }) =>
-          count(run, event('rename'), at, run.trace.length) === 1 && copyBytes(run, shown) < backendBytes(run, at),
+          count(run, event('rename'), at, run.trace.length) === 1 &&
+          copyBytes(run, shown) < backendBytes(run, at),
       },
     },
   ],

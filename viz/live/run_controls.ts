@@ -491,7 +491,11 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
     actions.request,
   );
   const finish = button(t`Finish and check`, t`End the run here and check every property`, actions.finish);
-  const inside = button(t`Inside \u2026`, t`Look inside a member: its log, its store and its disk`, actions.inside);
+  const inside = button(
+    t`Inside \u2026`,
+    t`Look inside a member: its log, its store and its disk`,
+    actions.inside,
+  );
   inside.hidden = !live.model.info.lanes.some(isEtcdMember);
   request.classList.add('live-request');
   finish.classList.add('live-finish');

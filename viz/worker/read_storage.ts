@@ -253,7 +253,11 @@ export interface DecodedDatabase {
  * Reads the backend's file. `written` has the offsets of the writes since its last sync. The bytes alone do not
  * show all of those, because a free page can be written with the contents that it already has.
  */
-export function readBackend(disk: VirtualDisk, isSyncing: boolean, written: ReadonlySet<number>): DecodedDatabase {
+export function readBackend(
+  disk: VirtualDisk,
+  isSyncing: boolean,
+  written: ReadonlySet<number>,
+): DecodedDatabase {
   const cachedBytes = disk.peek(dbPath) ?? emptyBytes;
   const durableBytes = disk.peekDurable(dbPath) ?? emptyBytes;
   const [cached, durable] = [decodeFile(cachedBytes), decodeFile(durableBytes)];

@@ -10,7 +10,8 @@ import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
-const kindsOf = ({ recording }: RecordedMember): ChangeKind[] => recording.steps.map(({ change }) => change.kind);
+const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>
+  recording.steps.map(({ change }) => change.kind);
 const first = (run: RecordedMember, kind: ChangeKind): MemberStep =>
   run.recording.steps[kindsOf(run).indexOf(kind)] as MemberStep;
 
@@ -20,7 +21,17 @@ describe('the recording of a member', () => {
   it('follows a put to the disk and a read through ReadIndex', () => {
     expect(kindsOf(leader).filter((kind) => kind !== 'acknowledged')).toEqual([
       'start',
-      ...['request', 'append', 'replicate', 'walWrite', 'walSync', 'walSynced', 'commit', 'store', 'response'],
+      ...[
+        'request',
+        'append',
+        'replicate',
+        'walWrite',
+        'walSync',
+        'walSynced',
+        'commit',
+        'store',
+        'response',
+      ],
       ...['walWrite', 'pagesWrite', 'metaWrite', 'metaSynced'],
       ...['request', 'readIndex', 'readConfirmed', 'lookup', 'response'],
     ]);
@@ -41,17 +52,20 @@ describe('the recording of a member', () => {
     );
   });
 
-  it.for(['crash-storm', 'defrag-storm'])('of %s changes nothing in the run, and has captions in both languages', (scenario) => {
-    const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
-    const run = openRun(request);
-    const { steps } = new MemberRecorder(run, clusterOf(run).faultContext.machine(1));
-    expect(run.close().info.digest).toBe(runScenario(request).info.digest);
-    expect(steps.length).toBeGreaterThan(50);
-    for (const step of new Map(steps.map((each) => [each.change.kind, each])).values()) {
-      expect(captionOf(step, 1).title).not.toMatch(/undefined|NaN/);
-      expect(hasEnglish(inChinese(() => captionOf(step, 1).detail))).toBe(false);
-    }
-  });
+  it.for(['crash-storm', 'defrag-storm'])(
+    'of %s changes nothing in the run, and has captions in both languages',
+    (scenario) => {
+      const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
+      const run = openRun(request);
+      const { steps } = new MemberRecorder(run, clusterOf(run).faultContext.machine(1));
+      expect(run.close().info.digest).toBe(runScenario(request).info.digest);
+      expect(steps.length).toBeGreaterThan(50);
+      for (const step of new Map(steps.map((each) => [each.change.kind, each])).values()) {
+        expect(captionOf(step, 1).title).not.toMatch(/undefined|NaN/);
+        expect(hasEnglish(inChinese(() => captionOf(step, 1).detail))).toBe(false);
+      }
+    },
+  );
 
   it('rejects a member that the run does not have', () => {
     expect(() => recordMember({ ...tour, member: 4 })).toThrow(/from 1 to 3, got 4/);

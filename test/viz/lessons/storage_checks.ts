@@ -23,14 +23,18 @@ function step(w: RunQuery, kind: ChangeKind, event = w.at): MemberStep {
   const plan = { member: () => run.trace.lanes[whole.at] as number, stops: [] };
   const steps = recordings.get(run) ?? recordMember(lessonRecording(plan, [whole], run)).steps;
   recordings.set(run, steps);
-  const found = steps.find(({ change, atNs }) => change.kind === kind && atNs >= (run.trace.timesNs[event] ?? 0));
+  const found = steps.find(
+    ({ change, atNs }) => change.kind === kind && atNs >= (run.trace.timesNs[event] ?? 0),
+  );
   if (found === undefined) throw new Error(`the recording has no step ${kind} after event ${event}`);
   return found;
 }
 
 /** The records in the durable B+tree, such as "2: x = 1". */
 const stored = ({ state }: MemberStep): string[] =>
-  state.database.leaves.flatMap(({ records }) => records.map((each) => `${each.revision}: ${each.key} = ${each.value}`));
+  state.database.leaves.flatMap(({ records }) =>
+    records.map((each) => `${each.revision}: ${each.key} = ${each.value}`),
+  );
 
 const lastOfX = (at: MemberStep): string | undefined =>
   stored(at)
@@ -52,28 +56,38 @@ const lastRecord = ({ state }: MemberStep): string => {
   return `${entry?.index}: ${entry?.label}, ${isDurable === true ? 'durable' : 'cached'}`;
 };
 
-const fileKb = ({ state: { database } }: MemberStep): number => (database.pageCount * database.pageBytes) / 1024;
+const fileKb = ({ state: { database } }: MemberStep): number =>
+  (database.pageCount * database.pageBytes) / 1024;
 
 export const wal: StatementChecks[] = [
   {
     'You are looking inside n1, the only member of its cluster.': (w) => w.members.join() === 'n1',
     'It stores its Raft log in one file, the write-ahead log or *WAL*.': (w) =>
       new Set(w.all('write', /member\/wal\//).map((each) => w.text(each))).size === 1,
-    'It stores its keys in another, a database called the *backend*.': (w) => lastOfX(step(w, 'request')) === '1',
+    'It stores its keys in another, a database called the *backend*.': (w) =>
+      lastOfX(step(w, 'request')) === '1',
     'Now c1 sends put x = 2.': (w) => requested(w, 'put x = 2'),
     'It appends entry 14 to the WAL.': (w) => lastRecord(step(w, 'walWrite')).startsWith('14: put x = 2'),
-    'The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.': (w) =>
-      lastRecord(step(w, 'walWrite')).endsWith('cached'),
+    'The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.':
+      (w) => lastRecord(step(w, 'walWrite')).endsWith('cached'),
   },
   {
     'The system call *fsync* copies a file’s changes from the page cache to the disk.': (w) =>
       lastRecord(step(w, 'walSynced')) === '14: put x = 2, durable',
     'Now n1 calls it on the WAL.': (w) => w.is(w.at, 'n1 syncStart', /\.wal$/),
-    'Later it will *apply* the entry, which means that it carries out the put.': (w) => w.after('n1 apply index=14'),
+    'Later it will *apply* the entry, which means that it carries out the put.': (w) =>
+      w.after('n1 apply index=14'),
     'After the fsync, n1 commits the entry, applies it and responds.': (w) => {
       const kinds = ['walSynced', 'commit', 'store', 'response'] as const;
       const [synced, committed, applied, responded] = kinds.map((kind) => step(w, kind).state.memory);
-      return [synced?.commit === 13, committed?.commit === 14, committed?.applied === 13, applied?.applied === 14, applied?.requests[0]?.result === undefined, responded?.requests[0]?.result?.isError === false];
+      return [
+        synced?.commit === 13,
+        committed?.commit === 14,
+        committed?.applied === 13,
+        applied?.applied === 14,
+        applied?.requests[0]?.result === undefined,
+        responded?.requests[0]?.result?.isError === false,
+      ];
     },
     'The new value is not in the backend’s file yet.': (w) => [
       lastOfX(step(w, 'response')) === '1',
@@ -83,7 +97,8 @@ export const wal: StatementChecks[] = [
       step(w, 'response').state.memory?.batch.at(-1)?.value === '2',
   },
   {
-    'The backend’s file is divided into *pages* of 4 KB.': (w) => step(w, 'response').state.database.pageBytes === 4096,
+    'The backend’s file is divided into *pages* of 4 KB.': (w) =>
+      step(w, 'response').state.database.pageBytes === 4096,
     'They form a *B+tree*: a search tree whose leaves hold the records.': (w) =>
       step(w, 'response').state.database.leafCount > 1,
     'After 100 ms, n1 commits the batch to this file.': (w) => w.ms(w.at, w.next('write', /db$/)) === 100,
@@ -96,10 +111,14 @@ export const wal: StatementChecks[] = [
       ];
     },
     'Then a single *meta page* switches to the new tree.': (w) => [
-      step(w, 'metaWrite').state.database.unsynced.map(({ kind }) => kind).join() === 'meta',
+      step(w, 'metaWrite')
+        .state.database.unsynced.map(({ kind }) => kind)
+        .join() === 'meta',
       lastOfX(step(w, 'metaSynced')) === '2',
     ],
-    'The same commit saves the *consistent index*, 14: the last entry whose change the backend contains.': (w) => [
+    'The same commit saves the *consistent index*, 14: the last entry whose change the backend contains.': (
+      w,
+    ) => [
       step(w, 'metaWrite').state.database.consistentIndex === 13,
       step(w, 'metaSynced').state.database.consistentIndex === 14,
     ],
@@ -109,7 +128,8 @@ export const wal: StatementChecks[] = [
       requested(w, 'put x = 3'),
       lastRecord(step(w, 'walWrite')) === '15: put x = 3, cached',
     ],
-    'The power fails before n1 calls fsync.': (w) => w.all('syncStart', undefined, w.at, w.next('n1 crash')).length === 0,
+    'The power fails before n1 calls fsync.': (w) =>
+      w.all('syncStart', undefined, w.at, w.next('n1 crash')).length === 0,
     'This power loss has wiped out the page cache, so the log ends at entry 14.': (w) => [
       w.during('crash drop'),
       lastEntry(step(w, 'readWal')) === '14: put x = 2',
@@ -131,7 +151,8 @@ export const wal: StatementChecks[] = [
       lastOfX(step(w, 'openBackend')) === '2',
       step(w, 'openBackend').state.database.consistentIndex === 14,
     ],
-    'The acknowledged put is missing from it.': (w) => !stored(step(w, 'openBackend')).join().includes('x = 4'),
+    'The acknowledged put is missing from it.': (w) =>
+      !stored(step(w, 'openBackend')).join().includes('x = 4'),
   },
   {
     'The WAL was synced before the response, so it restores the log up to entry 16.': (w) => [
@@ -162,7 +183,9 @@ export const mvcc: StatementChecks[] = [
     ],
     'Each write gets the next number of one counter, its *revision*.': general,
     'The *key index* lists the revisions of each key.': (w) =>
-      step(w, 'store').state.memory?.keys.map(({ key, revisions }) => `${key}${revisions.length}`).join() === 'x2,y1',
+      step(w, 'store')
+        .state.memory?.keys.map(({ key, revisions }) => `${key}${revisions.length}`)
+        .join() === 'x2,y1',
     'Now c1 sends put x = 2.': (w) => requested(w, 'put x = 2'),
     'The backend now has x = 1 at revision 2, and x = 2 at revision 4.': (w) =>
       stored(step(w, 'metaSynced')).join() === '2: x = 1,3: y = 1,4: x = 2',
@@ -214,7 +237,8 @@ export const mvcc: StatementChecks[] = [
   {
     'Once more, c1 asks for x as it was at revision 2.': (w) => requested(w, 'get x @2'),
     'It gets the error “required revision has been compacted”.': (w) =>
-      step(w, 'response').state.memory?.requests.at(-1)?.result?.text === 'required revision has been compacted',
+      step(w, 'response').state.memory?.requests.at(-1)?.result?.text ===
+      'required revision has been compacted',
     'A member never substitutes another revision for the requested one.': general,
   },
   {
@@ -227,7 +251,9 @@ export const mvcc: StatementChecks[] = [
       step(w, 'defragRename').state.database.freeCount === 0,
       fileKb(step(w, 'defragRename')) === Number(kb),
     ],
-    'The request does not go through the Raft log, so the followers’ files stay as large as they were.': (w) => [
+    'The request does not go through the Raft log, so the followers’ files stay as large as they were.': (
+      w,
+    ) => [
       w.all('append', undefined, w.at, w.next('responseSend')).length === 0,
       ...w.inRole('follower').map((name) => w.after(`${name} rename`) + w.after(`${name} truncate`) === 0),
     ],
