@@ -5,6 +5,7 @@
  * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major GC,
  * so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
+import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
 /** What a program exports. `posix_*` is the shim's, and `asyncify_*` is Binaryen's. */
@@ -65,9 +66,15 @@ const unwindBufferBytes = 4 * 2 ** 20;
 /** A memory cannot shrink, so a larger one is not kept for reuse. */
 const reusedBytesMax = 512 * 2 ** 20;
 
-/** Compiles a module. Throws if the bytes are not WebAssembly. */
+/**
+ * Compiles a module with V8's baseline compiler only. Optimizing Postgres takes about 10 s of CPU time, and makes
+ * it no faster. The flags affect only speed. A module keeps the setting of dynamic tiering that it was created
+ * with, so other modules are optimized as usual.
+ */
 export function compile(bytes: Uint8Array): Instantiate {
+  setFlagsFromString('--no-wasm-tier-up --no-wasm-dynamic-tiering');
   const module = new wasm.Module(bytes);
+  setFlagsFromString('--wasm-dynamic-tiering');
   return (resolve) => {
     const imports: Record<string, Record<string, Import>> = {};
     for (const { module: group, name } of wasm.Module.imports(module))
