@@ -154,6 +154,7 @@ export class Run {
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
+    world.recordedModules = request.modules;
     this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;
     this.world = world;
     this.injector = injector;

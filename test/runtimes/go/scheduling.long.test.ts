@@ -1,0 +1,81 @@
+/** The order of goroutines, and the `preempt` fault from its injection to its report. */
+import { describe, expect, it } from 'vitest';
+import { explained } from '../../../sim/api/explained_run.ts';
+import { recordedRequest } from '../../../sim/api/run_request.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import { shrink } from '../../../sim/search/shrink.ts';
+import { hasGo, lineOf, probe, scenarioOf, simulated } from './support.ts';
+
+const { file, line } = lineOf('the withdrawal');
+const withdrawal = `${file}:${line}`;
+const machines = { app: probe('race', { restart: 'never' }) };
+
+describe.runIf(hasGo)('the seed', () => {
+  it('decides the order of goroutines and of maps, and random bytes', () => {
+    const [first, again, other] = ['1', '1', '2'].map(
+      (seed) => simulated({ machines: { app: probe('order') } }, { seed }).state.logs('order')[0],
+    );
+    expect(again).toEqual(first);
+    for (const field of ['goroutines', 'keys', 'random']) expect(other?.[field]).not.toEqual(first?.[field]);
+  });
+
+  it('gives a run that its fault schedule replays, but only on the same build', () => {
+    const scenario = scenarioOf({
+      machines: { echo: probe('echo'), client: probe('dial echo:7', { count: 2 }) },
+      nemesis: {},
+      durationMs: 6000,
+    });
+    const infos = ['1', '2', '3'].map((seed) => runScenario({ scenario, seed }).info);
+    expect(infos.flatMap(({ faultSchedule }) => faultSchedule.map(({ kind }) => kind))).toContain('preempt');
+    for (const info of infos) {
+      expect(runScenario({ scenario, ...recordedRequest(info) }).info.digest).toBe(info.digest);
+      const other = recordedRequest({ ...info, modules: ['0123456789abcdef'] });
+      expect(() => runScenario({ scenario, ...other })).toThrow(/recorded with 0123456789abcdef/);
+    }
+  });
+});
+
+describe.runIf(hasGo)('preemption', () => {
+  it('is needed for a race, and does not happen without faults', () => {
+    expect(simulated({ machines }).info).toMatchObject({ faultSchedule: [], verdict: { violations: [] } });
+  });
+
+  it('stalls only at the lines that a script names', () => {
+    const { info, violations } = simulated({
+      machines,
+      *nemesis(nemesis) {
+        nemesis.preempt('app', { lines: [`main.go:${line}`] });
+        yield* nemesis.sleep(1);
+      },
+    });
+    expect(info.stalledLines).toEqual([withdrawal]);
+    expect(violations).toMatchObject([{ fields: { text: 'panic: overdrawn' } }]);
+  });
+
+  it('shrinks to the line that matters, which the explanation names', () => {
+    const request = {
+      scenario: scenarioOf({ machines }),
+      seed: '1',
+      faultSchedule: [
+        { atNs: 1e8, kind: 'preempt', member: 1, seed: 1, oneIn: 3, stallNs: 2e6, forNs: 2e9 } as const,
+      ],
+    };
+    expect(runScenario(request).info.stalledLines?.length).toBeGreaterThan(2);
+    const shrunk = shrink(request, { attempts: 100 });
+    expect(shrunk.after.faultSchedule).toMatchObject([{ kind: 'preempt', lines: [withdrawal] }]);
+    // The explanation exists only if naming the lines has left the run as it was.
+    const { explanation } = explained({ ...request, ...recordedRequest(shrunk.file.info) }, shrunk.file).info;
+    expect(explanation?.steps).toContainEqual(
+      expect.objectContaining({
+        label: expect.objectContaining({
+          messageId: 'go/stall',
+          fields: expect.objectContaining({ line: withdrawal }),
+        }),
+      }),
+    );
+  });
+
+  it('lets time pass for a goroutine that spins', () => {
+    expect(simulated({ machines: { app: probe('spin') } }).state.logs('spin')).toHaveLength(1);
+  });
+});
