@@ -6,7 +6,7 @@
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import type { VirtualMachine } from '../../run/machine.ts';
-import { ProcessHost } from '../../run/process.ts';
+import { ProcessHost, withoutWatchdog } from '../../run/process.ts';
 import { ProcessMachine } from '../../run/process_machine.ts';
 import { World } from '../../run/world.ts';
 import type { FileSystem } from '../../world/disk/filesystem.ts';
@@ -26,7 +26,8 @@ const linesShown = 10;
 
 /** Runs a world until the condition holds. Returns false if it does not within the timeout. */
 function runWorldUntil(world: World, isDone: () => boolean, timeoutNs: number): boolean {
-  if (!isDone()) world.run(world.scheduler.nowNs + timeoutNs, isDone);
+  // A check may be the caller, and a server's recovery can take longer than a check may on a busy machine.
+  if (!isDone()) withoutWatchdog(() => world.run(world.scheduler.nowNs + timeoutNs, isDone));
   return isDone();
 }
 

@@ -467,15 +467,11 @@ export class FileSystem {
   stat(file: string | number, follow = true): FileStatus {
     const node = this.nodeOf(file, 'stat', follow);
     const { type, mode, target, atimeNs, mtimeNs, ctimeNs, birthtimeNs } = inodeOf(node);
-    const common = { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino: this.tree.numberOf(node) };
-    if (node.kind === 'file')
-      return {
-        ...common,
-        links: node.links,
-        size: type === 'symlink' ? fromText(target).length : sizeOf(node),
-      };
+    const ino = this.tree.numberOf(node);
     // Btrfs also reports one link for every directory. Counting subdirectories would list the lower layer.
-    return { ...common, links: 1, size: blockBytes };
+    const links = node.kind === 'file' ? node.links : 1;
+    const size = node.kind !== 'file' ? blockBytes : type === 'symlink' ? fromText(target).length : sizeOf(node);
+    return { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino, links, size };
   }
 
   /** Changes the given attributes of a path or a descriptor, as chmod(2) and utimensat(2) do. */

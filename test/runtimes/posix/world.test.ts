@@ -54,7 +54,7 @@ describe('the disk', () => {
 
   it.each([
     [{ fullAtBytes: 0 }, 'ENOSPC 0'],
-    [{ syncErrorPer10k: 10_000 }, '1 EIO'],
+    [{ syncError: true }, '1 EIO'],
   ])('reports the errors of %j', (faults, results) => {
     const main = (guest: Guest): void => {
       const fd = guest.open('/data/log', appending);
