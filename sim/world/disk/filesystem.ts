@@ -470,7 +470,8 @@ export class FileSystem {
     const ino = this.tree.numberOf(node);
     // Btrfs also reports one link for every directory. Counting subdirectories would list the lower layer.
     const links = node.kind === 'file' ? node.links : 1;
-    const size = node.kind !== 'file' ? blockBytes : type === 'symlink' ? fromText(target).length : sizeOf(node);
+    const size =
+      node.kind !== 'file' ? blockBytes : type === 'symlink' ? fromText(target).length : sizeOf(node);
     return { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino, links, size };
   }
 

@@ -57,7 +57,9 @@ export class Guest {
 
   /** Makes a system call. A string is passed as a pointer. */
   call(name: string, ...args: (number | string)[]): number {
-    const numbers = args.map((each) => (typeof each === 'string' ? this.push(Buffer.from(`${each}\0`)) : each));
+    const numbers = args.map((each) =>
+      typeof each === 'string' ? this.push(Buffer.from(`${each}\0`)) : each,
+    );
     return this.processor.once(() => this.processor.resolve(name)(...numbers) as number);
   }
 
@@ -86,7 +88,8 @@ export class Guest {
 
   text(at: number, length = Infinity): string {
     const bytes: number[] = [];
-    for (let byte; bytes.length < length && (byte = this.load(at + bytes.length) & 0xff) !== 0; ) bytes.push(byte);
+    for (let byte; bytes.length < length && (byte = this.load(at + bytes.length) & 0xff) !== 0;)
+      bytes.push(byte);
     return Buffer.from(bytes).toString();
   }
 
@@ -214,7 +217,9 @@ function instantiate(program: GuestProgram, resolve: (name: string) => Import): 
 }
 
 /** Returns an engine with these programs in /bin, and the file /share/motd. It counts its instances. */
-export function scriptedEngine(programs: Readonly<Record<string, GuestProgram>>): Engine & { instances: number } {
+export function scriptedEngine(
+  programs: Readonly<Record<string, GuestProgram>>,
+): Engine & { instances: number } {
   const directory = mkdtempSync(join(tmpdir(), 'detcd-posix-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   for (const name of ['bin', 'share']) mkdirSync(join(directory, name));

@@ -9,7 +9,8 @@ import { runPrograms } from './support.ts';
 const run = (main: GuestProgram) => runPrograms(scriptedEngine({ main }), ['main']);
 const mapShared = (guest: Guest): number => guest.call('mmap', 4096, 0x21);
 const increment = (guest: Guest, at: number, by = 1): void => guest.store(at, guest.load(at) + by);
-const alarmIn = (guest: Guest, ms: number): number => guest.call('setitimer', 0, ms * 1e6, 0, guest.ints(0, 0, 0, 0));
+const alarmIn = (guest: Guest, ms: number): number =>
+  guest.call('setitimer', 0, ms * 1e6, 0, guest.ints(0, 0, 0, 0));
 
 function pipe(guest: Guest): [number, number] {
   const at = guest.ints(0, 0);
@@ -66,7 +67,9 @@ describe('processes', () => {
       main(guest) {
         for (const command of ['echo "a b" >out', 'missing 2>/dev/null']) {
           const args = ['sh', '-c', command].map((text) => guest.push(Buffer.from(`${text}\0`)));
-          guest.print(guest.wait(guest.fork(() => guest.call('execve', '/bin/sh', guest.ints(...args, 0), 0))));
+          guest.print(
+            guest.wait(guest.fork(() => guest.call('execve', '/bin/sh', guest.ints(...args, 0), 0))),
+          );
         }
         guest.print(JSON.stringify(guest.read(guest.open('/tmp/out', 0))));
       },
@@ -180,7 +183,9 @@ describe('scheduling', () => {
   it('interleaves processes as the seed says, whatever ran in the same memory before', () => {
     const engine = scriptedEngine({ race });
     const runSeeds = () =>
-      Array.from({ length: 12 }, (_, seed) => runPrograms(engine, ['race'], { request: { seed: String(seed) } }));
+      Array.from({ length: 12 }, (_, seed) =>
+        runPrograms(engine, ['race'], { request: { seed: String(seed) } }),
+      );
     const [first, second] = [runSeeds(), runSeeds()];
     expect(second.map(({ trace }) => trace.digestText)).toEqual(first.map(({ trace }) => trace.digestText));
     const totals = first.map(({ lines }) => Number(lines[0]));
@@ -210,7 +215,9 @@ describe('failures', () => {
   });
 
   it('report a crash, which ends only its process', () => {
-    const { violations, lines } = run((guest) => guest.print(guest.wait(guest.fork(() => guest.load(2 ** 30)))));
+    const { violations, lines } = run((guest) =>
+      guest.print(guest.wait(guest.fork(() => guest.load(2 ** 30)))),
+    );
     expect(violations).toMatchObject([{ id: 'process/no-failure', messageId: 'posix/crashed' }]);
     expect(lines).toEqual(['139']);
   });

@@ -27,9 +27,15 @@ let paths: string[] | undefined;
 /** Returns an engine that has only this program. */
 function build(name: string) {
   if (paths === undefined) execute('embuilder', 'build', ...systemLibraries);
-  paths ??= ['EMSCRIPTEN_ROOT', 'CACHE', 'LLVM_ROOT', 'BINARYEN_ROOT'].map((key) => execute('em-config', key).trim());
+  paths ??= ['EMSCRIPTEN_ROOT', 'CACHE', 'LLVM_ROOT', 'BINARYEN_ROOT'].map((key) =>
+    execute('em-config', key).trim(),
+  );
   const [emscripten = '', cache = '', llvm = '', binaryen = ''] = paths;
-  const [sysroot, directory, output] = [join(cache, 'sysroot'), join(scratch, name), join(scratch, `${name}.wasm`)];
+  const [sysroot, directory, output] = [
+    join(cache, 'sysroot'),
+    join(scratch, name),
+    join(scratch, `${name}.wasm`),
+  ];
   const flags = [...targetFlags, ...threadLocalFlags, `--sysroot=${sysroot}`, '-D_GNU_SOURCE', '-O1'];
   const commands = [
     ['clang', ...flags, '-c', sourceOf(name), '-o', `${output}.o`],

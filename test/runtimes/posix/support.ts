@@ -31,7 +31,10 @@ export function runPrograms(engine: Engine, names: readonly string[], options: P
   const { nemesis = { faults: [] }, request, ...rest } = options;
   const seen = { logs: [] as LogRecord[], exits: [] as RunState['exits'] };
   const machines = Object.fromEntries(
-    names.map((name) => [name, serviceOf({ ...rest, engine, command: () => ({ program: `/bin/${name}`, cwd: '/tmp' }) })]),
+    names.map((name) => [
+      name,
+      serviceOf({ ...rest, engine, command: () => ({ program: `/bin/${name}`, cwd: '/tmp' }) }),
+    ]),
   );
   const scenario = completeScenario(
     {
@@ -43,5 +46,11 @@ export function runPrograms(engine: Engine, names: readonly string[], options: P
     import.meta.filename,
   );
   const { info, trace } = runScenario({ scenario, seed: '1', ...request });
-  return { ...seen, info, trace, lines: seen.logs.map(({ text }) => text), violations: info.verdict.violations };
+  return {
+    ...seen,
+    info,
+    trace,
+    lines: seen.logs.map(({ text }) => text),
+    violations: info.verdict.violations,
+  };
 }

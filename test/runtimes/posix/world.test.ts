@@ -8,7 +8,8 @@ import { tcpBufferBytes } from '../../../sim/world/tcp_socket.ts';
 import { type Guest, type GuestProgram, named, scriptedEngine } from './guest.ts';
 import { type ProgramOptions, runPrograms } from './support.ts';
 
-const run = (main: GuestProgram, options?: ProgramOptions) => runPrograms(scriptedEngine({ main }), ['main'], options);
+const run = (main: GuestProgram, options?: ProgramOptions) =>
+  runPrograms(scriptedEngine({ main }), ['main'], options);
 const appending = OpenFlag.readWrite | OpenFlag.create | OpenFlag.append;
 const forever = 1e9;
 
@@ -48,7 +49,9 @@ describe('the disk', () => {
         guest.print(guest.nowMs() - startMs >= 500);
       }
     };
-    const { lines } = run(main, { nemesis: inject((nemesis) => nemesis.slowDisk('main', { syncMinMs: 500, syncMeanMs: 1 })) });
+    const { lines } = run(main, {
+      nemesis: inject((nemesis) => nemesis.slowDisk('main', { syncMinMs: 500, syncMeanMs: 1 })),
+    });
     expect(lines).toEqual(['other', 'true', 'false', 'false', 'false']);
   });
 
@@ -61,7 +64,9 @@ describe('the disk', () => {
       guest.sleep(200);
       guest.print(named(guest.write(fd, 'a')), named(guest.call('fsync', fd)));
     };
-    expect(run(main, { nemesis: inject((nemesis) => nemesis.diskFaults('main', faults)) }).lines).toEqual([results]);
+    expect(run(main, { nemesis: inject((nemesis) => nemesis.diskFaults('main', faults)) }).lines).toEqual([
+      results,
+    ]);
   });
 });
 
@@ -116,7 +121,11 @@ describe('the network', () => {
   it.each([
     ['a reset', (nemesis: Nemesis) => nemesis.resetConnections(['client'], ['server']), ['ECONNRESET', '3']],
     ['a killed server', (nemesis: Nemesis) => nemesis.kill('server'), ['', 'ECONNREFUSED']],
-    ['failing DNS', (nemesis: Nemesis) => (nemesis.dns(['client'], 'fail'), nemesis.kill('server')), ['', 'EAGAIN']],
+    [
+      'failing DNS',
+      (nemesis: Nemesis) => (nemesis.dns(['client'], 'fail'), nemesis.kill('server')),
+      ['', 'EAGAIN'],
+    ],
   ])('passes on %s', (_, fault, results) => {
     const engine = scriptedEngine({
       server: (guest) => (accept(guest), guest.sleep(forever)),
@@ -137,7 +146,10 @@ describe('the machine', () => {
     const main = (guest: Guest): void => {
       const [wallMs, monotonicMs] = [guest.nowMs(0), guest.nowMs(1)];
       guest.sleep(3000);
-      guest.print(Math.round((guest.nowMs(0) - wallMs) / 1000), Math.round((guest.nowMs(1) - monotonicMs) / 1000));
+      guest.print(
+        Math.round((guest.nowMs(0) - wallMs) / 1000),
+        Math.round((guest.nowMs(1) - monotonicMs) / 1000),
+      );
     };
     const faults = (nemesis: Nemesis): void => {
       nemesis.clockStep('main', -60_000);
@@ -190,7 +202,11 @@ describe('images', () => {
       main(guest) {
         const [fd, status] = [guest.open('/data/db/link', appending), guest.push(new Uint8Array(96))];
         guest.call('__syscall_stat64', '/data/db', status);
-        guest.print(guest.read(fd), guest.read(guest.open('/share/motd', 0)), guest.load(status + 4).toString(8));
+        guest.print(
+          guest.read(fd),
+          guest.read(guest.open('/share/motd', 0)),
+          guest.load(status + 4).toString(8),
+        );
         guest.write(fd, ' changed');
       },
     });
@@ -202,7 +218,8 @@ describe('images', () => {
         expect(sandbox.run({ program: '/bin/prepare', stdin: 'rows' })).toEqual({ code: 0, output: '' });
         return sandbox.capture('/data/db');
       });
-    for (let i = 0; i < 2; i++) expect(runPrograms(engine, ['main'], { image }).lines).toEqual(['rows welcome 40700']);
+    for (let i = 0; i < 2; i++)
+      expect(runPrograms(engine, ['main'], { image }).lines).toEqual(['rows welcome 40700']);
     expect(preparations).toBe(1);
   });
 });
@@ -232,7 +249,10 @@ describe('a sandbox', () => {
   });
 
   it.each(['missing', 'hangs', 'crashes'])('throws a usage error for the program %s', (name) => {
-    const engine = scriptedEngine({ hangs: (guest) => guest.sleep(forever), crashes: (guest) => guest.load(-1) });
+    const engine = scriptedEngine({
+      hangs: (guest) => guest.sleep(forever),
+      crashes: (guest) => guest.load(-1),
+    });
     expect(() => new Sandbox({ engine }).run({ program: `/bin/${name}` })).toThrow(UsageError);
   });
 });
