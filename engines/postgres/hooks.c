@@ -24,6 +24,31 @@ bool __wrap_LWLockAcquire(LWLock *lock, LWLockMode mode) {
   return __real_LWLockAcquire(lock, mode);
 }
 
+bool __real_stack_is_too_deep(void);
+void __real_check_stack_depth(void);
+
+/* PostgreSQL measures only the part of the stack that is in its memory. */
+bool __wrap_stack_is_too_deep(void) {
+  return posix_is_stack_low() || __real_stack_is_too_deep();
+}
+
+/* Raises the server's own error, by pretending that the stack begins far away. */
+static pg_noinline void fail_stack_check(void) {
+  pg_stack_base_t base = set_stack_base();
+
+  restore_stack_base(base + (1 << 30));
+  PG_TRY();
+  __real_check_stack_depth();
+  PG_FINALLY();
+  restore_stack_base(base);
+  PG_END_TRY();
+}
+
+void __wrap_check_stack_depth(void) {
+  if (posix_is_stack_low()) fail_stack_check();
+  __real_check_stack_depth();
+}
+
 ProcWaitStatus __real_ProcSleep(LOCALLOCK *locallock);
 
 /*

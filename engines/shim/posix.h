@@ -15,6 +15,17 @@ static inline void posix_preemption_point(void) {
   if (--posix_budget <= 0) posix_preempt();
 }
 
+int posix_measure_stack(void);
+
+/*
+ * Returns whether a recursion should give up, because the call stack may soon overflow. Most of that stack is
+ * V8's, and addresses of local variables tell nothing about it. Measuring is slow, so only some calls do.
+ */
+static inline int posix_is_stack_low(void) {
+  static unsigned calls;
+  return ++calls % 128 == 0 && posix_measure_stack();
+}
+
 /* Passes two strings to the `onEvent` of the service that runs the program. It does not affect the program. */
 void posix_event(const char *name, const char *text);
 

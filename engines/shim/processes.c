@@ -71,6 +71,11 @@ FILE *popen(const char *text, const char *mode) {
     run_shell(text);
   }
   close(ends[theirs]);
+  if (child < 0) {
+    close(ends[!theirs]);
+    free(command);
+    return NULL;
+  }
   *command = (struct command){fdopen(ends[!theirs], mode), child, commands};
   commands = command;
   return command->stream;

@@ -71,6 +71,10 @@ void posix_preempt(void) {
   kernel_preempt();
 }
 
+int posix_measure_stack(void) {
+  return kernel_is_stack_low();
+}
+
 void posix_event(const char *name, const char *text) {
   kernel_event(name, text);
 }

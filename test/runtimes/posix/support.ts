@@ -41,7 +41,7 @@ export function runPrograms(engine: Engine, names: readonly string[], options: P
       machines,
       nemesis,
       durationMs: 10_000,
-      check: ({ logs, exits }) => void Object.assign(seen, { logs: logs(), exits }),
+      check: ({ logs, exits }: RunState) => void Object.assign(seen, { logs: logs(), exits }),
     },
     import.meta.filename,
   );

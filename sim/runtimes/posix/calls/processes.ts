@@ -11,6 +11,8 @@ import { execCommand } from './shell.ts';
 const noHang = 1;
 /** V8's own stack is not larger than the upper limit, so a thread could not use more. */
 const threadStackBytes = { min: 256 * 1024, max: 1024 * 1024 };
+/** A call stack that Asyncify saves in this many bytes takes less than half of V8's stack. */
+const savedStackBytesMax = 48 * 1024;
 /** The size of each field of `struct utsname`. */
 const nameFieldBytes = 65;
 
@@ -91,6 +93,12 @@ function wakeFutex({ processes, process }: Kernel, address: number): number {
   return 0;
 }
 
+/** Unlike the size of V8's stack, the size of the saved one is the same everywhere. */
+function* isStackLow({ thread }: Kernel): Blocking {
+  yield { delayNs: 0 };
+  return Number((thread.frames?.length ?? 0) > savedStackBytesMax);
+}
+
 function prlimit64(kernel: Kernel, pid: number, resource: number, newAt: number, oldAt: number): number {
   const { memory } = kernel;
   const { limits } = processOf(kernel, pid);
@@ -133,6 +141,7 @@ export const processCalls = {
     kernel.budget -= unused;
     return 0;
   },
+  is_stack_low: isStackLow,
   event({ observer, memory, process }: Kernel, name: number, text: number) {
     observer.onEvent?.(memory.text(name), memory.text(text), process.pid);
     return 0;
