@@ -49,7 +49,6 @@ KERNEL(futex_wait)(const volatile void *address, double timeout);
 KERNEL(futex_wake)(const volatile void *address);
 KERNEL(preempt)(void);
 KERNEL(is_stack_low)(void);
-KERNEL(event)(const char *name, const char *text);
 
 KERNEL(kill)(int pid, int signal);
 KERNEL(sigaction)(int signal, const struct sigaction *action, struct sigaction *old);

@@ -26,7 +26,4 @@ static inline int posix_is_stack_low(void) {
   return ++calls % 128 == 0 && posix_measure_stack();
 }
 
-/* Passes two strings to the `onEvent` of the service that runs the program. It does not affect the program. */
-void posix_event(const char *name, const char *text);
-
 #endif

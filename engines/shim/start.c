@@ -74,7 +74,3 @@ void posix_preempt(void) {
 int posix_measure_stack(void) {
   return kernel_is_stack_low();
 }
-
-void posix_event(const char *name, const char *text) {
-  kernel_event(name, text);
-}

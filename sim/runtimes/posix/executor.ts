@@ -29,8 +29,6 @@ export type SystemCalls = Readonly<Record<string, (kernel: Kernel, ...args: neve
 const longJump = new Error('longjmp');
 const departure = new Error('the thread leaves its call stack');
 
-/** The calls that the C library makes in the middle of updating its own state. No other code may run in them. */
-const atomicCalls = new Set(['grow_heap', 'event']);
 const framesShown = 6;
 /** The wall time after which a turn counts as an endless loop. V8 may be compiling the code during it. */
 const turnSecondsMax = 30;
@@ -187,7 +185,8 @@ export class AsyncifyExecutor implements Executor {
     if (this.isRewinding) return this.finish(this.kernel.thread.calls.pop() as OpenCall);
     if (name === '_emscripten_throw_longjmp') throw longJump;
     const progress = this.start(name, args);
-    if (atomicCalls.has(name)) return progress as number;
+    // malloc is in the middle of an update, so no other thread or signal handler may run.
+    if (name === 'grow_heap') return progress as number;
     this.kernel.budget -= systemCallPoints;
     return this.finish({ name, args, progress, maskAfterHandler: null, mayRestart: true });
   }

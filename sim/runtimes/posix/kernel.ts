@@ -6,7 +6,6 @@
  */
 import { posix } from 'node:path';
 import type { ProcessHost } from '../../run/process.ts';
-import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { hasFlag, Signal, SystemError } from './abi.ts';
 import { LineOutput, type OpenFile, PipeBuffer, PipeEnd } from './descriptors.ts';
 import { type Mapping, type Memory, Region } from './memory.ts';
@@ -33,23 +32,12 @@ export interface Command {
 
 /**
  * Lets a service watch the processes of one boot. Its methods are called during a process's turn, when
- * `host.machine.cause` is the trace event that caused that turn. Copy any bytes that you keep.
+ * `host.machine.cause` is the trace event that caused that turn. To watch its connections, use
+ * `tapConnections`.
  */
 export interface PosixObserver {
   /** Receives each line of stdout and stderr. By default the line goes to `host.log`. */
   onLog?(line: string, pid: number): void;
-  /** A process has accepted a connection, or has started to connect. */
-  onOpen?(socket: TcpSocket, pid: number): void;
-  /** A process has read these bytes. */
-  onRead?(socket: TcpSocket, bytes: Uint8Array, pid: number): void;
-  /** A process is about to send these bytes. */
-  onWrite?(socket: TcpSocket, bytes: Uint8Array, pid: number): void;
-  /** The last descriptor of a socket was closed. It is not called when a fault ends all processes. */
-  onClose?(socket: TcpSocket): void;
-  /** A program has called `posix_event`. */
-  onEvent?(name: string, text: string, pid: number): void;
-  /** A process has forked the process `pid`. */
-  onFork?(pid: number, parent: number): void;
   /** A process has ended. As in a shell, the code 128 + N means that signal N ended it. */
   onExit?(pid: number, code: number): void;
 }
@@ -258,7 +246,6 @@ export class Kernel {
     copy.invokes = [...thread.invokes];
     child.activeThread = copy;
     this.processes.set(pid, child);
-    this.observer.onFork?.(pid, process.pid);
     return this.startThread(copy);
   }
 

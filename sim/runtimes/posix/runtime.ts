@@ -130,21 +130,9 @@ export class PosixProcess implements Process {
     this.first.onExit = (code) => host.exit(code);
   }
 
-  /** The pids of the running processes, oldest first. */
-  get pids(): number[] {
-    return [...this.kernel.processes.values()].filter(({ status }) => status === null).map(({ pid }) => pid);
-  }
-
   /** Sends a signal in an event of its own, by default to the first process. A process that has ended is skipped. */
   signal(name: SignalName, pid = this.first.pid): void {
     this.kernel.host.post(() => this.signalNow(name, pid));
-  }
-
-  /** Starts a further program on the machine. `onExit` gets its exit code and all its output. */
-  spawn(command: Command, onExit: (code: number, output: string) => void): void {
-    let output = '';
-    startCommand(this.kernel, command, (line) => (output += `${line}\n`)).onExit = (code) =>
-      onExit(code, output);
   }
 
   /** Passes the stop signal to the first process. */

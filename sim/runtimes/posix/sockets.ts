@@ -12,7 +12,6 @@ import {
 } from '../../world/tcp_socket.ts';
 import { Errno, hasFlag, OpenFlag, Poll } from './abi.ts';
 import { endOfFile, OpenFile } from './descriptors.ts';
-import type { Kernel } from './kernel.ts';
 
 /** The address families. IPv6 is absent, as in a kernel that was built without it. */
 export const Family = { unix: 1, ipv4: 2 } as const;
@@ -58,25 +57,24 @@ export class Socket extends OpenFile {
   /** Whether SO_LINGER is on with a time of zero. */
   resetsOnClose = false;
   readonly isShutDown = { read: false, write: false };
-  private readonly kernel: Kernel;
+  private readonly onChange: () => void;
   /** An error that poll(2) has seen, and that no call has reported yet. */
   private error: TcpErrorCode | null = null;
   /** Bytes that MSG_PEEK has taken from the connection. */
   private peeked: Uint8Array = endOfFile;
 
-  constructor(kernel: Kernel, family: number, flags: number) {
+  /** `onChange` is called when the connection may have new events. */
+  constructor(onChange: () => void, family: number, flags: number) {
     super(OpenFlag.readWrite | (flags & OpenFlag.nonBlocking));
-    this.kernel = kernel;
+    this.onChange = onChange;
     this.family = family;
   }
 
   /** Makes it the local end of a connection. */
   attach(connection: TcpSocket): void {
-    const { kernel } = this;
     this.connection = connection;
-    connection.watch(kernel.scheduler.wakeUp);
+    connection.watch(this.onChange);
     this.applyKeepAlive();
-    kernel.observer.onOpen?.(connection, kernel.process.pid);
   }
 
   /** Passes the keep-alive options on to the connection. */
@@ -115,11 +113,10 @@ export class Socket extends OpenFile {
   }
 
   override read(bytesMax: number, peeks = false): Uint8Array | number {
-    const { connection, kernel } = this;
+    const { connection } = this;
     if (connection === null) return -Errno.ENOTCONN;
     const result = this.peeked.length < bytesMax ? connection.read(bytesMax - this.peeked.length) : 'EAGAIN';
     if (result instanceof Uint8Array) {
-      kernel.observer.onRead?.(connection, result, kernel.process.pid);
       this.peeked = this.peeked.length === 0 ? result : Buffer.concat([this.peeked, result]);
     } else if (result !== null && result !== 'EAGAIN') this.error = result;
     if (this.peeked.length === 0) {
@@ -133,11 +130,9 @@ export class Socket extends OpenFile {
   }
 
   override write(bytes: Uint8Array): number {
-    const { connection, kernel } = this;
+    const { connection } = this;
     if (connection === null) return -Errno.EPIPE;
     if (this.error !== null) return -this.takeErrno();
-    if (connection.writableBytes > 0)
-      kernel.observer.onWrite?.(connection, bytes.subarray(0, connection.writableBytes), kernel.process.pid);
     const result = connection.write(bytes);
     if (typeof result === 'string') return -Errno[result];
     return result === 0 ? -Errno.EAGAIN : result;
@@ -147,8 +142,6 @@ export class Socket extends OpenFile {
     const { connection } = this;
     this.listener?.close();
     for (const waiting of this.backlog.splice(0)) waiting.close('reset');
-    if (connection === null) return;
-    this.kernel.observer.onClose?.(connection);
-    connection.close(this.resetsOnClose || this.peeked.length > 0 ? 'reset' : 'close');
+    connection?.close(this.resetsOnClose || this.peeked.length > 0 ? 'reset' : 'close');
   }
 }

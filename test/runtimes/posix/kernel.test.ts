@@ -83,6 +83,18 @@ describe('processes', () => {
     expect(exits).toMatchObject([{ machine: 'main', code: 4 }]);
   });
 
+  it('report their lines and their ends to an observer', () => {
+    const seen: string[] = [];
+    const engine = scriptedEngine({ main: (guest) => guest.wait(guest.fork(() => (guest.print('child'), 2))) });
+    const { lines } = runPrograms(engine, ['main'], {
+      observe: ({ pid: first }) => ({
+        onLog: (line, pid) => seen.push(`${pid - first} ${line}`),
+        onExit: (pid, code) => seen.push(`${pid - first} exit ${code}`),
+      }),
+    });
+    expect([lines, seen]).toEqual([[], ['2 child', '2 exit 2', '1 exit 2']]);
+  });
+
   it('log whole lines, even if their writes interleave', () => {
     const { lines } = run((guest) => {
       guest.write(1, 'first ');
@@ -197,6 +209,16 @@ describe('scheduling', () => {
     const engine = scriptedEngine({ main: (guest) => guest.sleep(1e9) });
     for (let i = 0; i < 3; i++) runPrograms(engine, ['main']);
     expect(engine.instances).toBe(1);
+  });
+
+  it('tells a program when its saved call stack is large', () => {
+    const { lines } = run((guest) => {
+      guest.print(guest.call('is_stack_low'));
+      // Each result is a word in the saved stack of a script.
+      for (let i = 0; i < 50_000; i++) guest.load(0);
+      guest.print(guest.call('is_stack_low'));
+    });
+    expect(lines).toEqual(['0', '1']);
   });
 
   it('never returns the same microsecond twice', () => {

@@ -90,7 +90,7 @@ describe('the network', () => {
     return found < 0 ? found : guest.call('__syscall_connect', fd, addressOf(guest, guest.load(ip))) || fd;
   }
 
-  it('has backpressure, and shows the traffic to an observer', () => {
+  it('has backpressure', () => {
     const size = 2 * tcpBufferBytes;
     const engine = scriptedEngine({
       server(guest) {
@@ -107,15 +107,8 @@ describe('the network', () => {
         guest.print(guest.call('__syscall_sendto', fd, at, size, 0));
       },
     });
-    const counts = { read: 0, written: 0 };
-    const { lines } = runPrograms(engine, ['server', 'client'], {
-      observe: () => ({
-        onRead: (_, bytes) => (counts.read += bytes.length),
-        onWrite: (_, bytes) => (counts.written += bytes.length),
-      }),
-    });
+    const { lines } = runPrograms(engine, ['server', 'client']);
     expect(lines).toEqual([`${tcpBufferBytes}`, 'reading', 'writable 1', `${size}`]);
-    expect(counts).toEqual({ read: 3 * tcpBufferBytes, written: 3 * tcpBufferBytes });
   });
 
   it.each([

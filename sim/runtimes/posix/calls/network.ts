@@ -139,7 +139,7 @@ function* accept4(kernel: Kernel, fd: number, at: number, size: number, flags: n
     const error = yield* awaitEvent(kernel, listener, 'read');
     if (error < 0) return error;
   }
-  const socket = new Socket(kernel, listener.family, flags);
+  const socket = new Socket(kernel.scheduler.wakeUp, listener.family, flags);
   const accepted = kernel.addDescriptor(() => socket, flags);
   listener.backlog.shift();
   socket.options = new Map(listener.options);
@@ -224,7 +224,7 @@ export const networkCalls = {
   socket(kernel: Kernel, family: number, type: number) {
     if (family !== Family.ipv4 && family !== Family.unix) return -Errno.EAFNOSUPPORT;
     if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');
-    return kernel.addDescriptor(() => new Socket(kernel, family, type), type);
+    return kernel.addDescriptor(() => new Socket(kernel.scheduler.wakeUp, family, type), type);
   },
   socketpair(kernel: Kernel, _family: number, type: number, _protocol: number, result: number) {
     if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');

@@ -142,10 +142,6 @@ export const processCalls = {
     return 0;
   },
   is_stack_low: isStackLow,
-  event({ observer, memory, process }: Kernel, name: number, text: number) {
-    observer.onEvent?.(memory.text(name), memory.text(text), process.pid);
-    return 0;
-  },
 
   getpid: ({ process }: Kernel) => process.pid,
   getppid: ({ process }: Kernel) => process.parent?.pid ?? 1,
