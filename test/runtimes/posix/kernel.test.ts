@@ -85,7 +85,9 @@ describe('processes', () => {
 
   it('report their lines and their ends to an observer', () => {
     const seen: string[] = [];
-    const engine = scriptedEngine({ main: (guest) => guest.wait(guest.fork(() => (guest.print('child'), 2))) });
+    const engine = scriptedEngine({
+      main: (guest) => guest.wait(guest.fork(() => (guest.print('child'), 2))),
+    });
     const { lines } = runPrograms(engine, ['main'], {
       observe: ({ pid: first }) => ({
         onLog: (line, pid) => seen.push(`${pid - first} ${line}`),
