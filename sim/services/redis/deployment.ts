@@ -5,6 +5,9 @@
  *
  *     7:S 01 Jan 2024 00:00:01.250 * Connecting to PRIMARY 10.0.0.1:6379
  *
+ * A power loss can leave garbage at the end of an append-only file. Valkey then refuses to start, and asks for
+ * `valkey-check-aof --fix`. The next start runs that instead of the server, as an operator would.
+ *
  * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed primary
  * which still considers itself one ranks below its successor.
  */
@@ -20,6 +23,7 @@ import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';
 import { CommandTap } from './commands.ts';
 import {
+  aofDirectoryOf,
   dataDirectory,
   type RedisSettings,
   sentinelConfig,
@@ -36,6 +40,8 @@ export interface Instance {
   isPrimary: boolean;
   /** Whether it has ever caught up with a primary. */
   hasSynchronized: boolean;
+  /** The name of the append-only file because of which it last refused to start, or null. */
+  damagedFile: string | null;
   epoch: number;
   /** The warnings since it last started. */
   warnings: string[];
@@ -53,6 +59,7 @@ const warningsShown = 3;
 const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
 const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
 const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
+const damagedLine = /^Bad file format reading the append only file (.+?): /;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */
@@ -64,7 +71,7 @@ export class Deployment {
   readonly servers: readonly Instance[];
   private readonly sentinels: readonly Instance[];
   private readonly context: ServiceContext;
-  private readonly hasReplicas: boolean;
+  private readonly settings: RedisSettings;
   private readonly runtimes: PosixRuntime[] = [];
   private promotions = 0;
 
@@ -72,12 +79,12 @@ export class Deployment {
     const { world, members } = context;
     this.world = world;
     this.context = context;
-    this.hasReplicas = settings.replicas > 0;
+    this.settings = settings;
     // In processes(), a standalone server may be given several machines. Each is then a primary of its own.
     const servers = settings.sentinels === 0 ? members : members.slice(0, 1 + settings.replicas);
     const sentinels = members.slice(0, settings.sentinels);
     const primaryOf = (machine: number) =>
-      this.hasReplicas && machine !== servers[0] ? servers[0] : undefined;
+      settings.replicas > 0 && machine !== servers[0] ? servers[0] : undefined;
     this.servers = this.install('server', servers, sentinels.length > 0, (machine) =>
       serverConfig(settings, primaryOf(machine)),
     );
@@ -126,13 +133,21 @@ export class Deployment {
   ): Instance[] {
     const { world, context } = this;
     const configFile = `${dataDirectory}/${kind === 'server' ? 'valkey' : 'sentinel'}.conf`;
+    const instanceOf = ({ machine }: ProcessHost) => instances[machines.indexOf(machine.number)] as Instance;
     const runtime = new PosixRuntime({
       engine: loadEngine('valkey'),
-      command({ files, machine }) {
+      command: (host) => {
+        const { files, machine } = host;
         if (files.peek(configFile) === null) files.install(configFile, Buffer.from(configOf(machine.number)));
-        return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
+        const { damagedFile } = instanceOf(host);
+        if (damagedFile === null)
+          return { program, args: kind === 'server' ? [configFile] : [configFile, '--sentinel'] };
+        instanceOf(host).damagedFile = null;
+        // Valkey's message says to pass the manifest, but then the tool of 9.1 rejects every RDB base file.
+        const args = ['--fix', `${aofDirectoryOf(this.settings)}/${damagedFile}`];
+        return { program, name: 'valkey-check-aof', args, stdin: 'y\n' };
       },
-      observe: (host) => this.observe(host, instances[machines.indexOf(host.machine.number)] as Instance),
+      observe: (host) => this.observe(host, instanceOf(host)),
     });
     this.runtimes.push(runtime);
     const spawnOn = (number: number): SpawnedProcess => {
@@ -146,6 +161,7 @@ export class Deployment {
       hasStarted: false,
       isPrimary: false,
       hasSynchronized: false,
+      damagedFile: null,
       epoch: 0,
       warnings: [],
     }));
@@ -178,6 +194,7 @@ export class Deployment {
         // Valkey rewrites the file later, so only an error at the first start is the user's.
         if (text.includes('FATAL CONFIG FILE ERROR') && host.machine.incarnation === 1) configError = [];
         if (startedLine.test(text)) instance.hasStarted = true;
+        instance.damagedFile ??= damagedLine.exec(text)?.[1] ?? null;
         if (synchronizedLine.test(text)) instance.hasSynchronized = true;
         if (instance.hasStarted && (role === 'M' || role === 'S'))
           this.updateRole(host, instance, role, text);
@@ -193,7 +210,7 @@ export class Deployment {
 
   private updateRole(host: ProcessHost, instance: Instance, role: 'M' | 'S', text: string): void {
     instance.isPrimary = role === 'M';
-    if (!this.hasReplicas) return;
+    if (this.settings.replicas === 0) return;
     if (text.startsWith('PRIMARY MODE enabled')) instance.epoch = ++this.promotions;
     const address = followsLine.exec(text)?.[1];
     const followed = this.servers.find(({ spawned }) => addressOf(spawned.number) === address);
