@@ -234,7 +234,8 @@ export class UpstreamInspector implements ClusterInspector {
       const other = hashes.find((_, i) => machines[i]?.version === machines[at]?.version);
       if (other === undefined || other.member === member) continue;
       // For the revision of a compaction, a member that has not restarted since returns the hash from before it.
-      if (compacted !== other.compact_revision && Math.max(compacted, other.compact_revision) === revision) continue;
+      if (compacted !== other.compact_revision && Math.max(compacted, other.compact_revision) === revision)
+        continue;
       this.cluster.world.invariants.checkCounts.equalHashes++;
       if (other.hash === hash && other.compact_revision === compacted) continue;
       const description = msg(

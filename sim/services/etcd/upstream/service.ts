@@ -81,7 +81,8 @@ export function createUpstreamInstance(
   const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const inspector = new UpstreamInspector(cluster, hasPrograms);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
-  const isReady = (): boolean => cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
+  const isReady = (): boolean =>
+    cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
   return {
     ...instance,
