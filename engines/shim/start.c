@@ -71,6 +71,6 @@ void posix_preempt(void) {
   kernel_preempt();
 }
 
-void posix_event(const char *name, const char *text) {
-  kernel_event(name, text);
+int posix_measure_stack(void) {
+  return kernel_is_stack_low();
 }

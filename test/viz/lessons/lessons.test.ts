@@ -15,6 +15,7 @@ import {
 } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
+import { mvcc, writeAheadLog } from '../../../viz/lessons/storage.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
@@ -25,7 +26,7 @@ import { simulateRuns } from './simulate_runs.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
-const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
+const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
 
 describe('lessons', () => {
   it('have unique ids and existing scenarios and bugs', () => {
