@@ -79,7 +79,7 @@ const adminKinds: ReadonlySet<string> = new Set([
 ]);
 
 /** The call number of a v2 request whose response is ignored. */
-const ignoredCall = 0;
+export const ignoredCall = 0;
 
 /**
  * Carries a client's requests and watch streams. It passes what comes back to the actor's `response` and

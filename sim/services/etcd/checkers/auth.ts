@@ -99,6 +99,7 @@ function stateOf({ enabled, users, roles }: Parts): AuthState {
 }
 
 const root = fromText('root');
+const rootPermission: Permission = { permType: 'READWRITE', key: emptyByteString, range_end: toTheEnd };
 
 function isRoot(user: User | undefined): boolean {
   return user?.roles.includes(root) === true;
@@ -118,6 +119,8 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     const found = malformed(request) ?? refusal(state, user, request) ?? applyRequest(state, request);
     if (typeof found === 'string') return output === found ? state : impossible;
     if (output === undefined) return found.state;
+    // Since etcd 3.5, changing a password to the empty string locks the user out.
+    if (output === 'authFailed' && request.kind === 'authenticate' && request.authenticate.password === '') return state;
     return typeof output !== 'string' && found.fits(output) ? found.state : impossible;
   },
   describe: ({ user, request }, output) => {
@@ -206,10 +209,12 @@ function applyRequest(state: AuthState, request: AuthRequest | SignIn): Transiti
     case 'role_get': {
       const permissions = roles.get(request.role_get.role);
       if (permissions === undefined) return 'roleNotFound';
-      const texts = permissions.map(permissionText);
+      // For root, etcd 3.4 lists the explicit grants, and later releases list what root may really do.
+      const valid = request.role_get.role === root ? [permissions, [rootPermission]] : [permissions];
       return expecting(
         (reported) =>
-          reported.kind === 'role_get' && areSame(reported.role_get.perm.map(permissionText), texts),
+          reported.kind === 'role_get' &&
+          valid.some((each) => areSame(reported.role_get.perm.map(permissionText), each.map(permissionText))),
       );
     }
     case 'user_list':

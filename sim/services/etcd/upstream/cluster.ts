@@ -12,13 +12,14 @@ import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts
 import { fromText } from '../../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../../core/limits.ts';
 import { isFailpointSite } from '../../../../core/server/config.ts';
+import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { FaultInjector } from '../../../run/fault_injector.ts';
 import type { ProcessHost, Runtime } from '../../../run/process.ts';
 import type { Endpoint, World as SharedWorld } from '../../../run/world.ts';
 import { GoRuntime } from '../../../runtimes/go/runtime.ts';
 import { BaseCluster } from '../base_cluster.ts';
-import type { ClientActor } from '../client_actor.ts';
+import { type ClientActor, ignoredCall } from '../client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
 import { adminRequest, machineAt } from '../machine.ts';
 import { Ev, World, type WorldOptions } from '../world.ts';
@@ -36,6 +37,10 @@ const adminTimeoutNs = 8 * nsPerSecond;
 /** Whether the member rejected a request only because the simulator has no credentials. */
 export function needsCredentials(response: ClientResponse | null): boolean {
   return response === errors.userEmpty || response === errors.permissionDenied;
+}
+
+function rejectV2(): never {
+  throw new UsageError('client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.');
 }
 
 /** The members and clients of one run. */
@@ -60,10 +65,11 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
     transport.clientAt = (endpoint) => this.client(endpoint);
-    world.v2.sender = world.v2Watches.opener = () => {
-      throw new UsageError(
-        'client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.',
-      );
+    world.v2Watches.opener = rejectV2;
+    world.v2.sender = (_, call) => {
+      if (call !== ignoredCall) rejectV2();
+      shared.warn(msg('upstream/no-v2', 'hostile v2 requests are not applicable to upstream etcd'));
+      return false;
     };
     const runtimes = new Map<string, Runtime>();
     for (const machine of machines) {
