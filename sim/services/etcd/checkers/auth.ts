@@ -120,7 +120,8 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     if (typeof found === 'string') return output === found ? state : impossible;
     if (output === undefined) return found.state;
     // Since etcd 3.5, changing a password to the empty string locks the user out.
-    if (output === 'authFailed' && request.kind === 'authenticate' && request.authenticate.password === '') return state;
+    if (output === 'authFailed' && request.kind === 'authenticate' && request.authenticate.password === '')
+      return state;
     return typeof output !== 'string' && found.fits(output) ? found.state : impossible;
   },
   describe: ({ user, request }, output) => {

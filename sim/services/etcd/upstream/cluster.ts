@@ -40,7 +40,9 @@ export function needsCredentials(response: ClientResponse | null): boolean {
 }
 
 function rejectV2(): never {
-  throw new UsageError('client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.');
+  throw new UsageError(
+    'client.v2() and client.v2Watch() are not applicable to upstream etcd: use the v3 API.',
+  );
 }
 
 /** The members and clients of one run. */
