@@ -48,7 +48,7 @@ KERNEL(thread_exit)(void);
 KERNEL(futex_wait)(const volatile void *address, double timeout);
 KERNEL(futex_wake)(const volatile void *address);
 KERNEL(preempt)(void);
-KERNEL(event)(const char *name, const char *text);
+KERNEL(is_stack_low)(void);
 
 KERNEL(kill)(int pid, int signal);
 KERNEL(sigaction)(int signal, const struct sigaction *action, struct sigaction *old);

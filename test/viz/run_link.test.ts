@@ -9,11 +9,11 @@ import {
   linkMismatch,
   pack,
   runParams,
-  specOf,
   specOfLink,
   unpack,
   whyNotRunnable,
 } from '../../viz/live/run_link.ts';
+import { specOf } from '../../viz/model/run_source.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import { applyLink, linkTo, runOfLink } from '../../viz/page/link.ts';
 import { requestOf } from '../../viz/worker/requests.ts';

@@ -48,6 +48,7 @@ export const readIndex: Lesson = {
   id: 'read-index',
   title: 'Reads with and without ReadIndex',
   summary: 'Why a member can’t serve a read from its local state, and what a linearizable read costs.',
+  shows: { subjects: ['values', 'reads'], keys: ['x'] },
   runs: [
     { name: 'with the bug', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
     { name: 'without the bug', scenario: 'bug-local-reads', seed: '3' },
@@ -58,13 +59,14 @@ export const readIndex: Lesson = {
       waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
+      terms: ['A read is *linearizable* if it sees every write that was acknowledged before it began.'],
       text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
       question: {
         prompt: 'A client reads x from that follower. What does the read return?',
         choices: [
-          'An error',
-          'The value from before the partition, immediately',
-          'The newest value, a little later',
+          'An error, because it has lost its leader',
+          'The value from before the partition',
+          'The newest value, after the partition heals',
         ],
         right: 1,
       },
@@ -84,13 +86,14 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
+      terms: ['A *checker* is a program that searches a run for a broken guarantee.'],
       text: ({ run }) => t`The checker reports: ${translatedMessage(violationOf(run))}.`,
       question: {
         prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',
         choices: [
-          'Yes: the read could then be ordered before the write',
-          'No: an old value is always wrong',
-          'Only if it came from the leader',
+          'Yes: the read could then come before the write',
+          'No: a read must see every write that has begun',
+          'Only if the leader had served the read itself',
         ],
         right: 0,
       },
@@ -113,14 +116,15 @@ export const readIndex: Lesson = {
       waits: 'a member to receive a read',
       when: sent('MsgReadIndex'),
       camera: { beforeMs: 4, afterMs: 4 },
+      terms: ['*ReadIndex* is Raft’s way to serve a linearizable read.'],
       text: ({ run, at }) =>
         t`This is the same scenario without the bug. ${laneNameAt(run, at)} has received a read of x, and asks the leader which index it must apply before it responds.`,
       question: {
         prompt: 'Can the leader respond immediately?',
         choices: [
-          'Yes: it is the leader',
-          'No: it first confirms its leadership with a round of heartbeats',
-          'No: it writes an entry and commits it',
+          'Yes: a leader always knows the newest commit index',
+          'No: it first confirms that it is still the leader',
+          'No: it first commits an entry for the read in its log',
         ],
         right: 1,
       },
@@ -138,10 +142,11 @@ export const readIndex: Lesson = {
       waits: 'the same partition',
       when: (run, after) => failedRead(run, injected('partition')(run, after)),
       camera: { beforeMs: 25, afterMs: 40 },
+      terms: ['A *serializable* read returns a member’s own copy, like the quick get of the first lesson.'],
       text: 'The follower is partitioned as before, and a client reads x from it.',
       question: {
         prompt: 'What does the read return this time?',
-        choices: ['The old value', 'No value: the follower can’t reach the leader', 'The new value'],
+        choices: ['The old value, with a warning', 'No value at all', 'The new value, from the leader'],
         right: 1,
       },
       reveal: itsReturn,
@@ -178,6 +183,7 @@ export const leaseExpiry: Lesson = {
   id: 'lease',
   title: 'A lease expires',
   summary: 'How a key can belong to a client while it is alive, and be released when it fails.',
+  shows: { subjects: ['values', 'leases'], keys: ['lock'] },
   runs: [{ name: 'lease', scenario: 'lesson-lease-expiry', seed: '1' }],
   steps: [
     {
@@ -185,13 +191,16 @@ export const leaseExpiry: Lesson = {
       waits: 'c1 to get its lease',
       when: returns(succeeded('leaseGrant')),
       camera: { beforeMs: 80, afterMs: 60 },
+      terms: [
+        'A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.',
+      ],
       text: 'c1 is granted a lease of 2 s, and attaches the key “lock” to it. The key exists as long as the lease does.',
       question: {
         prompt: 'How often does its client library renew a lease of 2 s?',
         choices: [
-          'Every 2 s',
-          'Three times per lease period',
-          'Never: the lease lasts as long as the connection',
+          'Once, just before the 2 s are over',
+          'Three times in those 2 s',
+          'Never, while it stays connected',
         ],
         right: 1,
       },
@@ -212,13 +221,14 @@ export const leaseExpiry: Lesson = {
       waits: 'c1 to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 500, afterMs: 100 },
+      terms: ['To *revoke* a lease is to end it and delete its keys.'],
       text: 'c1 is partitioned from every member. c2 watches the key and waits to acquire the lock.',
       question: {
         prompt: 'Which machine decides to delete the key?',
         choices: [
-          'Every member, by its own clock',
-          'The leader: it proposes revoking the lease, and every member applies that entry',
-          'c2, when it stops waiting',
+          'Every member, each by its own clock',
+          'The leader, through an entry in the log',
+          'The member that c1 was last connected to',
         ],
         right: 1,
       },
@@ -238,13 +248,14 @@ export const leaseExpiry: Lesson = {
       waits: 'c2 to take the key',
       when: begins(isTakeover),
       camera: { beforeMs: 900, afterMs: 60 },
+      terms: ['A *fencing token* is a number that grows with each new holder of a lock.'],
       text: 'c2 puts the key. c1 is still running, but receives no responses.',
       question: {
         prompt: 'What must c1 assume about its lock?',
         choices: [
-          'It holds the lock until it is notified otherwise',
-          'It lost the lock 2 s after its last renewal, by its own clock',
-          'It can ask a member that it reaches',
+          'It holds the lock until a member tells it otherwise',
+          'It lost the lock 2 s after its last renewal',
+          'It holds the lock, because it never released it',
         ],
         right: 1,
       },
@@ -279,6 +290,7 @@ export const quotaAlarm: Lesson = {
   id: 'quota',
   title: 'The storage quota alarm',
   summary: 'Why a database with only a few keys can fill up, and how to make it writable again.',
+  shows: { subjects: ['quota'] },
   runs: [{ name: 'quota', scenario: 'lesson-quota-alarm', seed: '1' }],
   steps: [
     {
@@ -286,13 +298,14 @@ export const quotaAlarm: Lesson = {
       waits: 'the first write',
       when: stored,
       camera: { beforeMs: 300, afterMs: 300 },
+      terms: ['The *quota* is the limit on the size of a member’s database file.'],
       text: 'A client writes 1,000 bytes at a time, to forty keys in turn. The current values total 40 KB. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
       question: {
         prompt: 'Will the database ever be full?',
         choices: [
           'No: a new value replaces the old one',
-          'Yes: every revision of every key is kept',
-          'Only if there are more keys',
+          'Yes: the old values are kept too',
+          'No: old values go when space is short',
         ],
         right: 1,
       },
@@ -309,10 +322,11 @@ export const quotaAlarm: Lesson = {
       waits: 'a read',
       when: begins(({ method }) => method === 'range' || method === 'get'),
       camera: { beforeMs: 500, afterMs: 40 },
+      terms: ['An *alarm* is a flag that all members share. To *disarm* it is to clear it.'],
       text: 'One member’s rejection has raised an alarm through the log: every member now rejects writes that need space, so the replicas stay identical.',
       question: {
         prompt: 'Do reads work?',
-        choices: ['Yes, and so do deletes and compactions', 'No, nothing does', 'Only at some members'],
+        choices: ['Yes, and so do deletes', 'No: the alarm stops every request', 'Only at the leader'],
         right: 0,
       },
       reveal: itsReturn,
@@ -332,9 +346,9 @@ export const quotaAlarm: Lesson = {
       question: {
         prompt: 'Is that enough to make the file smaller?',
         choices: [
-          'Yes, it is',
-          'No: compact, then defragment each member',
-          'No: the member must be set up again',
+          'Yes: a delete frees the key’s pages',
+          'No: compact, then defragment',
+          'No: it takes a compaction, and no more',
         ],
         right: 1,
       },
@@ -354,7 +368,11 @@ export const quotaAlarm: Lesson = {
       text: 'The databases are small now.',
       question: {
         prompt: 'Are writes accepted?',
-        choices: ['Yes, there is space', 'Not until an operator disarms the alarm', 'After a restart'],
+        choices: [
+          'Yes: the alarm ends when there is space',
+          'Not until an operator disarms the alarm',
+          'Not until every member has been restarted',
+        ],
         right: 1,
       },
       reveal: stored,

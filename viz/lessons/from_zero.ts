@@ -1,15 +1,16 @@
 /**
- * Five lessons for readers with no knowledge of Raft. Each step introduces one idea, and the animation of the
+ * Six lessons for readers with no knowledge of Raft. Each step introduces one idea, and the animation of the
  * cluster shows only the concepts taught so far.
  *
  * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step has an
  * assertion, which checks that the run really behaves as the text says.
  */
-import { copyAt, plainCall } from '../drawing/ring.ts';
+import { plainCall } from '../drawing/ring_clients.ts';
 import { Role } from '../model/members.ts';
 import { Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
+import { valueAt } from '../model/views.ts';
 import {
   arg,
   becomes,
@@ -41,7 +42,7 @@ const crash = event('crash');
 
 /** Returns the machines whose copy of the key x equals `value` right after the event `at`. */
 function holders(run: RunModel, at: number, value: number): number[] {
-  return run.members.map(({ id }) => id).filter((id) => copyAt(run, id, at) === `x = ${value}`);
+  return run.members.map(({ id }) => id).filter((id) => valueAt(run, id, 'x', at) === String(value));
 }
 
 /**
@@ -96,11 +97,11 @@ const agree: Lesson = {
       text: 'The circles n1 to n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
       question: {
         prompt: 'Which machines will have it?',
-        choices: ['Only that one', 'All three', 'None of them'],
+        choices: ['Only the one asked', 'All three', 'Any two of them'],
         right: 1,
       },
       reveal: copied(1, 3),
-      answer: 'The dots are *messages*: they carry x to all three. Each now has its own *copy*.',
+      answer: 'The arrows are *messages*: they carry x to all three. Each now has its own *copy*.',
       assert: {
         claim: 'No machine had the number before. All three have it now.',
         holds: ({ run, at, shown }) =>
@@ -149,6 +150,21 @@ const agree: Lesson = {
           holders(run, at, 2).length === 2,
       },
     },
+    {
+      title: 'A careful question',
+      waits: 'c2 to ask again',
+      when: requests('get x'),
+      camera,
+      text: ({ run }) =>
+        t`c2 asks again, but not quickly. This time ${nameOf(run, isolated(run))} must check with the others first.`,
+      question: { prompt: 'What does c2 receive now?', choices: ['x = 2', 'x = 1', 'No reply'], right: 2 },
+      reveal: itsReturn,
+      answer: 'The check cannot cross the wall, so c2 receives no number. That is better than a wrong one.',
+      assert: {
+        claim: 'c2 asked the machine that is cut off, and received no number.',
+        holds: ({ run, at }) => requestTarget(run, at) === isolated(run) && !succeeded(run, at),
+      },
+    },
   ],
   end: 'Copies can differ. So machines must *agree*: a client receives the newest number, or nothing.',
 };
@@ -171,7 +187,7 @@ const oneDies: Lesson = {
         t`${laneNameAt(run, crash(run, -1))} *dies*: it stops, as when the power fails. c1 puts x = 2.`,
       question: {
         prompt: 'What happens?',
-        choices: ['The others wait for it', 'The two store it', 'They refuse it'],
+        choices: ['The others wait for it', 'The other two store it', 'The other two refuse it'],
         right: 1,
       },
       reveal: returnedAnd(copied(2, 2)),
@@ -250,7 +266,7 @@ const leader: Lesson = {
       when: crash,
       camera: { ...camera, beforeMs: 700 },
       text: ({ run, at }) =>
-        t`The leader keeps sending “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${laneNameAt(run, at)}, the leader, dies.`,
+        t`The leader keeps sending “I am here”. Each such *heartbeat* (small and grey) restarts the timers. Now ${laneNameAt(run, at)}, the leader, dies.`,
       question: {
         prompt: 'How do the followers find out?',
         choices: ['It says goodbye', 'A timer ends', 'A client notifies them'],
@@ -392,7 +408,7 @@ const majority: Lesson = {
       },
       reveal: returnedAnd(becomes('leader')),
       answer: ({ run, shown }) =>
-        t`Two of five are not a majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+        t`Two of five are not a majority, so x = 2 stays dashed: it does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
         claim: 'The old leader’s side has two machines, and no copy is 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>
@@ -418,7 +434,7 @@ const majority: Lesson = {
       },
       reveal: copied(3, 5),
       answer:
-        'A change that a majority has stored is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That is why the sides never accept conflicting changes.',
+        'A change that a majority has stored is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That is why the sides never accept conflicting changes, which is called a *split brain*.',
       assert: {
         claim: 'c2 received “done” for x = 3. All five have 3 now, and no copy was ever 2.',
         holds: ({ run, at, shown }) => {
@@ -429,7 +445,7 @@ const majority: Lesson = {
             succeeded(run, put) &&
             itsReturn(run, put) < at &&
             holders(run, shown, 3).length === 5 &&
-            run.members.every(({ id }) => stateOf(run, id, shown).revision === 3)
+            run.members.every(({ id }) => run.views?.at(id, nsOf(run, shown))?.view.data?.version === 3)
           );
         },
       },
@@ -438,4 +454,91 @@ const majority: Lesson = {
   end: 'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow. The next lessons go into more detail.',
 };
 
-export const fromZero: readonly Lesson[] = [agree, oneDies, leader, term, majority];
+// --- Lesson: what the log is
+
+/** Returns the clients' commands in a machine's log right after an event, and how many are committed. */
+function logOf(run: RunModel, lane: number, at: number): { commands: string; committed: number } {
+  const { entries = [], commitIndex = 0 } = run.views?.at(lane, nsOf(run, at))?.view.log ?? {};
+  const written = entries.filter(({ isInternal }) => isInternal !== true);
+  return {
+    commands: written.map(({ command }) => command).join(),
+    committed: written.filter(({ index }) => index <= commitIndex).length,
+  };
+}
+
+const log: Lesson = {
+  id: 'log',
+  title: 'The log',
+  summary: 'How the machines agree on the order of changes.',
+  plain: 'leaders',
+  shows: { subjects: ['values', 'log'] },
+  runs: [{ name: 'log', scenario: 'lesson-log', seed: '1' }],
+  steps: [
+    {
+      title: 'Two changes at once',
+      waits: 'two clients to put',
+      when: requests('put x = 2'),
+      camera,
+      text: 'Each machine keeps a list of changes: its *log* (the rows). Each change is an *entry*. Now c1 puts x = 1, while c2 asks another machine to put x = 2.',
+      question: {
+        prompt: 'In which order will the logs have them?',
+        choices: ['Each in the order of arrival', 'All in the leader’s order', 'Only the first one is kept'],
+        right: 1,
+      },
+      reveal: returnedAnd(copied(2, 3)),
+      answer: 'Every change goes to the leader, which adds it to its log. The followers copy that log.',
+      assert: {
+        claim: 'All three logs have x = 1 and then x = 2.',
+        holds: ({ run, shown }) =>
+          run.members.every(({ id }) => logOf(run, id, shown).commands === 'x = 1,x = 2'),
+      },
+    },
+    {
+      title: 'The leader is alone',
+      waits: 'the followers to die',
+      when: thereafter(requests('put x = 3'), event('append')),
+      camera,
+      text: 'Both followers die. c1 puts x = 3, and the leader adds an entry to its log.',
+      question: {
+        prompt: 'Does the leader’s copy of x become 3?',
+        choices: ['Yes: it is in the log', 'Yes: the leader decides', 'No: one log is too few'],
+        right: 2,
+      },
+      reveal: injected('restart'),
+      answer:
+        'An entry counts only once a majority has it: then it is *committed*. This one stays dashed, x stays 2, and c1 waits.',
+      assert: {
+        claim: 'The leader has three entries, of which two are committed. Every copy is still 2.',
+        holds: ({ run, at, shown }) => {
+          const { commands, committed } = logOf(run, leaderAt(run, at), shown);
+          return commands.endsWith('x = 3') && committed === 2 && holders(run, shown, 2).length === 3;
+        },
+      },
+    },
+    {
+      title: 'One follower returns',
+      waits: 'a follower to start again',
+      when: thereafter(event('boot'), onItsLane(event('syncDone'))),
+      camera,
+      text: ({ run, at }) => t`${laneNameAt(run, at)} starts again. The other follower is still dead.`,
+      question: {
+        prompt: 'What happens to the dashed entry?',
+        choices: ['The leader throws it away', 'It becomes committed', 'It waits for all three'],
+        right: 1,
+      },
+      reveal: (run, at) => Math.max(event('return')(run, at), copied(3, 2)(run, at)),
+      answer:
+        'Two of three logs now have it, so it is committed. Both machines *apply* it: they change x to 3, and c1 receives “done”.',
+      assert: {
+        claim: 'Two machines have committed the entry and have x = 3. The dead one still has 2.',
+        holds: ({ run, shown }) =>
+          run.members.filter(({ id }) => logOf(run, id, shown).committed === 3).length === 2 &&
+          holders(run, shown, 3).length === 2 &&
+          holders(run, shown, 2).length === 1,
+      },
+    },
+  ],
+  end: 'The same entries in the same order give the same copies. Agreeing on one log, even when machines fail, is called *consensus*. That is what Raft is for.',
+};
+
+export const fromZero: readonly Lesson[] = [agree, oneDies, leader, term, majority, log];

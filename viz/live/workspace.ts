@@ -12,12 +12,12 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { callWorker, liveScenarios, runLive } from '../model/run_source.ts';
+import { callWorker, liveScenarios, runLive, specOf } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
-import { linkMismatch, runParams, specOf, whyNotRunnable } from './run_link.ts';
+import { linkMismatch, runParams, whyNotRunnable } from './run_link.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
 /** A finished run and the bytes of its trace file. */

@@ -6,7 +6,6 @@
  */
 import { posix } from 'node:path';
 import type { ProcessHost } from '../../run/process.ts';
-import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { hasFlag, Signal, SystemError } from './abi.ts';
 import { LineOutput, type OpenFile, PipeBuffer, PipeEnd } from './descriptors.ts';
 import { type Mapping, type Memory, Region } from './memory.ts';
@@ -19,6 +18,8 @@ import { setOf } from './signals.ts';
 export interface Command {
   /** Its absolute path on the machine. */
   readonly program: string;
+  /** The name that it sees as argv[0] (default: `program`). */
+  readonly name?: string;
   /** The arguments after the program's name. */
   readonly args?: readonly string[];
   /** The environment variables, besides HOSTNAME and HOME. USER names the only user (default `user`). */
@@ -31,23 +32,12 @@ export interface Command {
 
 /**
  * Lets a service watch the processes of one boot. Its methods are called during a process's turn, when
- * `host.machine.cause` is the trace event that caused that turn. Copy any bytes that you keep.
+ * `host.machine.cause` is the trace event that caused that turn. To watch its connections, use
+ * `tapConnections`.
  */
 export interface PosixObserver {
   /** Receives each line of stdout and stderr. By default the line goes to `host.log`. */
   onLog?(line: string, pid: number): void;
-  /** A process has accepted a connection, or has started to connect. */
-  onOpen?(socket: TcpSocket, pid: number): void;
-  /** A process has read these bytes. */
-  onRead?(socket: TcpSocket, bytes: Uint8Array, pid: number): void;
-  /** A process is about to send these bytes. */
-  onWrite?(socket: TcpSocket, bytes: Uint8Array, pid: number): void;
-  /** The last descriptor of a socket was closed. It is not called when a fault ends all processes. */
-  onClose?(socket: TcpSocket): void;
-  /** A program has called `posix_event`. */
-  onEvent?(name: string, text: string, pid: number): void;
-  /** A process has forked the process `pid`. */
-  onFork?(pid: number, parent: number): void;
   /** A process has ended. As in a shell, the code 128 + N means that signal N ended it. */
   onExit?(pid: number, code: number): void;
 }
@@ -158,7 +148,7 @@ export class Kernel {
 
   /** Starts a process without a parent. Throws SystemError or FileError if the program cannot be executed. */
   spawn(command: Command, onLine: (line: string, pid: number) => void): KernelProcess {
-    const { program, args = [], env = {}, cwd = '/', stdin = '' } = command;
+    const { program, name: programName = program, args = [], env = {}, cwd = '/', stdin = '' } = command;
     const directory = this.host.files.realpath(cwd);
     const process = new KernelProcess(this.host.machine.allocatePid(), this.load(program));
     process.directory = directory;
@@ -171,7 +161,7 @@ export class Kernel {
     this.processes.set(process.pid, process);
     this.startMain(
       process,
-      [program, ...args],
+      [programName, ...args],
       variables.map(([name, value]) => `${name}=${value}`),
     );
     return process;
@@ -256,7 +246,6 @@ export class Kernel {
     copy.invokes = [...thread.invokes];
     child.activeThread = copy;
     this.processes.set(pid, child);
-    this.observer.onFork?.(pid, process.pid);
     return this.startThread(copy);
   }
 
