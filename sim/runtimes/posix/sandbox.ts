@@ -15,7 +15,7 @@ import { defaultLinks } from '../../world/network.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { Signal, type SignalName } from './abi.ts';
 import { captureImage, type FileImage } from './file_image.ts';
-import type { Command, Kernel, PosixObserver } from './kernel.ts';
+import type { Command, Kernel } from './kernel.ts';
 import type { KernelProcess } from './process.ts';
 import { bootKernel, type Engine, startCommand } from './runtime.ts';
 
@@ -99,8 +99,6 @@ export interface SandboxOptions {
    * the timestamps in a prepared image lie in the past.
    */
   readonly clockOffsetNs?: number;
-  /** Watches its processes. `onLog` is called besides the recording in `output`. */
-  readonly observer?: PosixObserver;
 }
 
 /** What a command did. */
@@ -124,7 +122,7 @@ export class Sandbox {
   private readonly kernel: Kernel;
   private latest: KernelProcess | null = null;
 
-  constructor({ engine, image, clockOffsetNs = -dayNs, observer }: SandboxOptions) {
+  constructor({ engine, image, clockOffsetNs = -dayNs }: SandboxOptions) {
     const dns = new Dns();
     for (const name of [engine.name, addressOf(1)]) dns.register(name, [1]);
     const lanes = [
@@ -138,17 +136,15 @@ export class Sandbox {
     const idle = machine.install({ name: 'sandbox', start: () => ({}) });
     machine.scheduleBoot(0);
     this.world.run(0);
-    this.kernel = bootKernel(idle.host as ProcessHost, engine, image, observer);
+    this.kernel = bootKernel(idle.host as ProcessHost, engine, image);
     this.files = this.kernel.host.files;
   }
 
   /** Starts a command. It runs only during the other methods. */
   start(command: Command): void {
-    const { kernel } = this;
     [this.output, this.code] = ['', null];
-    const process = startCommand(kernel, command, (line, pid) => {
+    const process = startCommand(this.kernel, command, (line) => {
       if (this.latest === process) this.output += `${line}\n`;
-      kernel.observer.onLog?.(line, pid);
     });
     process.onExit = (code) => this.latest === process && (this.code = code);
     this.latest = process;

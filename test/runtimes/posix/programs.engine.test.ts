@@ -69,8 +69,8 @@ describe.runIf(canBuild)('C programs', () => {
     const { lines, violations } = runPrograms(build('failures'), ['failures']);
     expect(lines.map((line) => line.split(' = ').at(-1))).toEqual(['139', '139', '159', '1']);
     expect(violations.map(({ messageId, details }) => [messageId, details[0]?.message])).toEqual([
-      ['posix/crashed', 'at corrupt'],
       ['posix/not-simulated', expect.stringContaining('main')],
+      ['posix/crashed', 'at corrupt'],
     ]);
   });
 });
