@@ -45,6 +45,11 @@ jobs:
         run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"
       - if: contains(fromJSON('["engines", "examples", "compatibility", "package", "long"]'), matrix.part)
         uses: ./.github/actions/engines
+      # The native drivers of PostgreSQL's own test suites.
+      - if: matrix.part == 'engines'
+        run: |
+          micromamba create -qy -p "$RUNNER_TEMP/postgres" -c conda-forge postgresql=18
+          echo "PG_CONFIG=$RUNNER_TEMP/postgres/bin/pg_config" >>"$GITHUB_ENV"
       - run: npm run test:full ${{ matrix.part }}
         env:
           DETCD_REQUIRE_ENGINES: ${{ matrix.part == 'engines' && '1' || '' }}
