@@ -22,6 +22,8 @@ export interface GoStart {
   /** The command line, with the program's name first. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** See `GoRuntimeOptions.optionalFeatures`. */
+  readonly optionalFeatures: readonly string[];
   readonly onAttempt: (attempt: ConnectionAttempt) => void;
   /** Called just before the process exits by itself. */
   onExit(code: number, crash: GoCrash | null): void;
@@ -105,7 +107,8 @@ export class GoProcess implements Process, Kernel {
   }
 
   unsupported(feature: string): number {
-    this.scheduler.locateCall((site) => this.reportUnsupported(feature, site));
+    if (!this.start.optionalFeatures.includes(feature))
+      this.scheduler.locateCall((site) => this.reportUnsupported(feature, site));
     return Errno.ENOSYS;
   }
 

@@ -27,6 +27,8 @@ export interface GoRuntimeOptions {
   readonly env?: PerStart<Readonly<Record<string, string>>>;
   /** Whether a panic is only logged (default false). */
   readonly mayFail?: boolean;
+  /** The unsupported features that the program works without. They fail with ENOSYS, but are not reported. */
+  readonly optionalFeatures?: readonly string[];
   /** Called just before a process exits by itself. `crash` is null unless it panicked. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
@@ -65,6 +67,7 @@ export class GoRuntime implements Runtime {
         PWD: '/app',
         ...(typeof env === 'function' ? env(host) : env),
       },
+      optionalFeatures: options.optionalFeatures ?? [],
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       onExit(code, crash) {
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.

@@ -102,6 +102,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       build: buildEtcd(version),
       args: (host) => [...this.placementFlags(host), ...settings],
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
+      // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere.
+      optionalFeatures: ['unixgram sockets'],
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
       mayFail: true,
       onExit: ({ machine: { number } }, code, crash) => {
