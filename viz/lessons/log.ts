@@ -41,6 +41,7 @@ export const replication: Lesson = {
   id: 'replication',
   title: 'A write is replicated',
   summary: 'What happens between a client’s put and its response, and how a lagging member catches up.',
+  shows: { subjects: ['log'] },
   runs: [{ name: 'replication', scenario: 'lesson-replication', seed: '1' }],
   steps: [
     {
@@ -48,13 +49,17 @@ export const replication: Lesson = {
       waits: 'a put to begin',
       when: thereafter(becomes('leader'), thereafter(returns(isPut), begins(isPut))),
       camera: { beforeMs: 15, afterMs: 12 },
+      terms: [
+        'To *replicate* an entry is to copy it to the other members, or *replicas*. The leader *appends* it to its log, and sends it in a message that is also called an append.',
+        'Data is safe on disk only once the member *syncs* it, with a slow call named *fsync*.',
+      ],
       text: 'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log. The entry must be replicated to the other members and written to disk.',
       question: {
         prompt: 'What does the leader do first?',
         choices: [
-          'It syncs the entry to its own disk, then sends it',
-          'It sends the entry to the followers while its own disk is still syncing',
-          'It responds to the client',
+          'It syncs the entry to disk, and then sends it',
+          'It sends the entry while its disk is syncing',
+          'It responds to the client, and then sends it',
         ],
         right: 1,
       },
@@ -76,13 +81,14 @@ export const replication: Lesson = {
       waits: 'the first response to the append',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 40, afterMs: 6 },
+      terms: ['A follower *acknowledges* (ack) an entry by responding that it has it.'],
       text: 'One of the two followers has synced the entry to disk and acknowledges it. The other follower’s response has not arrived yet.',
       question: {
         prompt: 'What does the leader know now?',
         choices: [
           'The entry is committed: two of three have it',
-          'Nothing yet: it needs every response',
-          'It may respond to the client, but not commit',
+          'Nothing yet: both followers must have the entry',
+          'Nothing yet: the follower must apply it first',
         ],
         right: 0,
       },
@@ -100,19 +106,22 @@ export const replication: Lesson = {
       waits: 'the other follower to respond',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
+      terms: [
+        'An entry’s *index* is its position in the log. The *commit index* is that of the last committed entry.',
+      ],
       text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
       question: {
         prompt: 'How do they learn it?',
         choices: [
-          'From the leader’s next message, which carries its commit index',
-          'They ask each other and count',
-          'By a second fsync',
+          'The leader’s next message has its commit index',
+          'They ask each other, and count who has that index',
+          'They advance the commit index after their fsync',
         ],
         right: 0,
       },
       reveal: followerCommits,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower always lags slightly behind its leader, so it can’t serve linearizable reads on its own.`,
+        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower always lags slightly behind its leader, so its copy can be *stale*: older than the newest write.`,
       assert: {
         claim: 'The follower’s commit index did not exceed the leader’s.',
         holds: ({ run, shown }) => {
@@ -130,7 +139,7 @@ export const replication: Lesson = {
       text: 'A follower is partitioned from the other two members.',
       question: {
         prompt: 'What happens to the next put?',
-        choices: ['It waits until all are back', 'It succeeds as before', 'It is rejected'],
+        choices: ['It waits until all are back', 'It succeeds just as before', 'It is rejected as unsafe'],
         right: 1,
       },
       reveal: thereafter(begins(isPut), itsReturn),
@@ -153,9 +162,9 @@ export const replication: Lesson = {
       question: {
         prompt: 'Which member works out what is missing?',
         choices: [
-          'The follower: it requests the missing entries',
-          'The leader: the follower rejects an append that does not match, with a hint where to resume',
-          'Neither: the follower gets a full copy',
+          'The follower: it asks the other follower for the entries',
+          'The leader: it goes back when an append is rejected',
+          'Neither: the leader always resends its whole log',
         ],
         right: 1,
       },
@@ -353,6 +362,7 @@ export const figure8: Lesson = {
   title: 'Figure 8',
   summary:
     'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
+  shows: { subjects: ['terms'] },
   runs: [
     {
       name: 'with the bug',
@@ -372,7 +382,11 @@ export const figure8: Lesson = {
         t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members.`,
       question: {
         prompt: 'Are those entries committed?',
-        choices: ['Yes', 'No: that takes three members', 'As soon as they are on a disk'],
+        choices: [
+          'Yes: the leader has appended them',
+          'No: that takes three members',
+          'Yes, once both have synced them',
+        ],
         right: 1,
       },
       reveal: injected('partition'),
@@ -397,9 +411,9 @@ export const figure8: Lesson = {
       question: {
         prompt: 'Is that safe?',
         choices: [
-          'Yes: no committed entry is lost',
+          'Yes: the entries of term 2 there were never committed',
           'No: it should have fetched the old entries first',
-          'No: a term was skipped',
+          'No: two logs must never differ at one index',
         ],
         right: 0,
       },
@@ -427,9 +441,9 @@ export const figure8: Lesson = {
       question: {
         prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
         choices: [
-          'Yes: a majority has it',
-          'No: the leader of the intervening term could still overwrite it',
-          'Yes, if no member rejects it',
+          'Yes: an entry on a majority can never be lost',
+          'No: another leader could still overwrite it',
+          'Yes, provided that no member has rejected it',
         ],
         right: 1,
       },
@@ -453,7 +467,11 @@ export const figure8: Lesson = {
         t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
       question: {
         prompt: 'What happens to the committed entry?',
-        choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
+        choices: [
+          'It stays, because a majority has it',
+          'It is overwritten by another one',
+          'The new leader copies it from a voter',
+        ],
         right: 1,
       },
       reveal: event('violation'),
@@ -473,7 +491,11 @@ export const figure8: Lesson = {
         t`This is the same scenario with the correct rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and replicates the entries of term 2.`,
       question: {
         prompt: 'When does it consider them committed?',
-        choices: ['Never', 'Once three members have an entry of its own term', 'After a second round'],
+        choices: [
+          'Once all five members have the entries of term 2',
+          'Once three members have an entry of its own term',
+          'Once three members have acknowledged them a second time',
+        ],
         right: 1,
       },
       reveal: onItsLane(event('commit')),

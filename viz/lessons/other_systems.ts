@@ -33,6 +33,7 @@ const sameFault: Lesson = {
   id: 'redis',
   title: 'The same partition: etcd and Redis',
   summary: 'One system makes the client wait, and the other acknowledges a write that it later loses.',
+  shows: { subjects: ['values'], keys: ['x'] },
   runs: [
     { name: 'with etcd', scenario: 'lesson-cut-etcd', seed: '1' },
     { name: 'with Redis', scenario: 'lesson-cut-redis', seed: '1' },
@@ -44,10 +45,15 @@ const sameFault: Lesson = {
       waits: 'a client to write',
       when: noted(/^c1 writes/),
       camera: { beforeMs: 600, afterMs: 300 },
+      terms: ['*Redis* is another store for keys. *Sentinel* is its program that replaces a failed leader.'],
       text: 'The first cluster is etcd, and the second is Redis with Sentinel. In both, the leader and the client c1 have just been partitioned from the other two machines. Now c1 writes x.',
       question: {
         prompt: 'Does etcd acknowledge the write?',
-        choices: ['No, c1 gets no acknowledgement', 'It reports that x is stored'],
+        choices: [
+          'No: c1 waits, and then times out',
+          'Yes: the leader has x on its disk',
+          'Yes, and it replicates x later',
+        ],
         right: 0,
       },
       reveal: noted(/^c1 stored/),
@@ -64,10 +70,14 @@ const sameFault: Lesson = {
       waits: 'the same client of Redis',
       when: noted(/^c1 writes/),
       camera: { beforeMs: 600, afterMs: 300 },
-      text: 'Redis calls its leader the primary. The primary responds first, and replicates asynchronously.',
+      text: 'Redis calls its leader the *primary*. The primary responds first, and replicates asynchronously.',
       question: {
         prompt: 'How does Redis respond to c1?',
-        choices: ['Nothing', 'It reports that it can’t reach its replicas', 'It reports that x is stored'],
+        choices: [
+          'It makes c1 wait for a replica',
+          'It reports that its replicas are gone',
+          'It reports that x is stored',
+        ],
         right: 2,
       },
       reveal: noted(/^c1 stored/),
@@ -87,7 +97,11 @@ const sameFault: Lesson = {
       text: 'Meanwhile the other two have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
       question: {
         prompt: 'Does c2 find it?',
-        choices: ['No: the old primary discards it', 'Yes: the two primaries merge their data'],
+        choices: [
+          'No: the old primary discards its data',
+          'Yes: the two primaries merge their data',
+          'Yes: an acknowledged write always wins',
+        ],
         right: 0,
       },
       reveal: noted(/^c2 found/),
@@ -107,6 +121,7 @@ const zookeeper: Lesson = {
   id: 'zookeeper',
   title: 'ZooKeeper: reading from a lagging server',
   summary: 'Why a fast read can be stale, and what a client can do about it.',
+  shows: { subjects: ['values'] },
   runs: [
     { name: 'with ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' },
     { name: 'with etcd', scenario: 'lesson-stale-etcd', seed: '1' },
@@ -118,10 +133,13 @@ const zookeeper: Lesson = {
       waits: 'a write to be acknowledged',
       when: noted(/^c1 stored true/),
       camera: { beforeMs: 100, afterMs: 40 },
+      terms: [
+        '*ZooKeeper* is a store like etcd, with a consensus protocol of its own. It calls its members servers.',
+      ],
       text: 'A majority has x, and c1 has its acknowledgement. But the leader’s messages to the server that c2 uses are delayed. Now c2 reads x.',
       question: {
         prompt: 'What does c2 receive?',
-        choices: ['x is there', 'Nothing, until its server has caught up', 'There is no x'],
+        choices: ['x is there, immediately', 'x is there, after a wait', 'There is no x, immediately'],
         right: 2,
       },
       reveal: noted(/^c2 found/),
@@ -141,7 +159,7 @@ const zookeeper: Lesson = {
       text: 'c2 tries again. This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.',
       question: {
         prompt: 'What happens this time?',
-        choices: ['It waits, and then finds x', 'It finds x immediately', 'There is still no x'],
+        choices: ['It waits, and then finds x', 'It finds x without any wait', 'It waits, but finds no x'],
         right: 0,
       },
       reveal: noted(/^c2 found/),
@@ -185,6 +203,7 @@ const manyGroups: Lesson = {
   id: 'multiraft',
   title: 'Multi-Raft: finishing an abandoned transaction',
   summary: 'How a transaction across ranges is decided when its client has failed.',
+  shows: { subjects: ['ranges'] },
   runs: [
     { name: 'with many groups', scenario: 'recorded-multiraft-coordinators', seed: '1' },
     { name: 'with etcd', scenario: 'lesson-transfer-etcd', seed: '1' },
@@ -196,10 +215,17 @@ const manyGroups: Lesson = {
       waits: 'the split request',
       when: requests(/split/),
       camera: { beforeMs: 60, afterMs: 20 },
+      terms: [
+        'A *range* is all keys between two keys. A *Raft group* is a set of members with one log and one leader.',
+      ],
       text: 'As in TiKV and CockroachDB, the keys here are divided into ranges, and each range is a Raft group. The first range has grown, so c1, which manages range placement, requests a split.',
       question: {
         prompt: 'How does the new half get a leader?',
-        choices: ['It needs no leader', 'c1 does', 'It holds an election of its own'],
+        choices: [
+          'The leader of the first range leads them all',
+          'c1 appoints one, as it manages placement',
+          'It holds an election of its own',
+        ],
         right: 2,
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
@@ -215,11 +241,18 @@ const manyGroups: Lesson = {
       waits: 'a client to give up waiting',
       when: noted(/gave-up-on/),
       camera: { beforeMs: 450, afterMs: 30 },
+      terms: [
+        'A *transaction*, such as a transfer, changes several keys: all or none. A *rollback* cancels it.',
+      ],
       text: ({ run, at }) =>
         t`A transfer locks two accounts, and commits by writing a commit record at the first one. ${noteAt(run, at).slice(0, 2)} has hit such a lock, and has checked ten times for the commit record. There is none.`,
       question: {
         prompt: 'What may it do?',
-        choices: ['Write a rollback record in its place', 'Silently remove the lock', 'Only wait'],
+        choices: [
+          'Write a rollback record in its place',
+          'Remove the lock, and write nothing',
+          'Only wait for the lock’s owner to return',
+        ],
         right: 0,
       },
       reveal: thereafter(requests(/end/), itsReturn),
@@ -237,6 +270,7 @@ const manyGroups: Lesson = {
       waits: 'a client to fail',
       when: injected('partition'),
       camera: { beforeMs: 40, afterMs: 20 },
+      shows: { subjects: ['values', 'log'], keys: ['a', 'b'] },
       text: 'The second cluster is etcd, with one Raft group for all keys. c1 has sent a transfer between two accounts, and is disconnected before it gets a response. Soon c2 reads both accounts.',
       question: {
         prompt: 'What does c2 see?',
@@ -267,6 +301,7 @@ const gossip: Lesson = {
   id: 'gossip',
   title: 'Gossip: detecting failures',
   summary: 'How machines detect a crash without a leader, as in Consul.',
+  shows: { subjects: ['suspicions'] },
   runs: [
     { name: 'with gossip', scenario: 'recorded-swim-death', seed: '1' },
     { name: 'with etcd', scenario: 'lesson-death-etcd', seed: '1' },
@@ -278,14 +313,17 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 1500, afterMs: 400 },
+      terms: [
+        'A *ping* asks a machine whether it is alive. To *gossip* is to pass news to a few random machines, which pass it on.',
+      ],
       text: ({ run, at }) =>
         t`Every second, each machine pings one other machine. ${laneNameAt(run, at)} has just crashed, and will not respond to the next ping.`,
       question: {
         prompt: 'What happens next?',
         choices: [
-          'It is declared dead immediately',
-          'Other machines ping it too, and then it is suspected',
-          'The leader decides',
+          'The machine that pinged it declares it dead',
+          'Others ping it too, and then it is suspected',
+          'The others elect a leader, which then decides',
         ],
         right: 1,
       },
@@ -306,7 +344,11 @@ const gossip: Lesson = {
       text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t.',
       question: {
         prompt: 'Which machine declares it dead?',
-        choices: ['Any machine that has waited long enough', 'A majority, by a vote'],
+        choices: [
+          'Any machine that has waited long enough',
+          'A majority of the machines, by a vote',
+          'Only the machine that suspected it first',
+        ],
         right: 0,
       },
       reveal: logged(/is dead/),
@@ -320,11 +362,12 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 500, afterMs: 400 },
+      shows: { subjects: ['suspicions', 'quorum', 'reads'] },
       text: ({ run, at }) =>
         t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same time.`,
       question: {
         prompt: 'Which machine declares it dead?',
-        choices: ['The leader, after a timeout', 'A majority, by a vote', 'No machine'],
+        choices: ['The leader, after a timeout', 'A majority, by a vote', 'None of the members does'],
         right: 2,
       },
       reveal: (run, crash) =>

@@ -29,9 +29,8 @@ import { patternOf, technicalTerms } from './technical_terms.ts';
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
 
 describe('lessons', () => {
-  it('number twenty-four, with unique ids and existing scenarios and bugs', () => {
-    expect(lessons).toHaveLength(24);
-    expect(new Set(lessons.map(({ id }) => id)).size).toBe(24);
+  it('have unique ids and existing scenarios and bugs', () => {
+    expect(new Set(lessons.map(({ id }) => id)).size).toBe(lessons.length);
     for (const { runs } of lessons) {
       for (const { scenario, bugs = [] } of runs) {
         expect(findScenario(scenario), scenario).toBeDefined();
@@ -126,6 +125,23 @@ it('no letter is the right answer to half of the questions', () => {
     expect(letters.filter((each) => each === letter).length).toBeLessThan(letters.length / 2);
 });
 
+it('the length of a choice does not give the answer away', () => {
+  // Choices that depend on the run differ only in a name or a number.
+  const questions = lessons.flatMap(({ steps }) =>
+    steps
+      .map(({ question }) => question)
+      .filter(({ choices }) => choices.every((each) => typeof each === 'string')),
+  );
+  const chance = questions.reduce((sum, { choices }) => sum + 1 / choices.length, 0);
+  const winsOf = (sign: number): number =>
+    questions.filter(({ choices, right }) => {
+      const lengths = choices.map((choice) => sign * translated(choice as string).length);
+      return lengths.every((length, at) => at === right || length < (lengths[right] ?? 0));
+    }).length;
+  const wins = (): number[] => [winsOf(1), winsOf(-1)];
+  for (const count of [...wins(), ...inChinese(wins)]) expect.soft(count).toBeLessThan(1.25 * chance);
+});
+
 describe('the lessons from zero', () => {
   /** Returns all text in reading order, including the stage's headlines. */
   const read = (): string =>
@@ -154,12 +170,4 @@ describe('the lessons from zero', () => {
       expect(text).not.toContain('etcd');
     },
   );
-
-  it('do not give the answer away by its length', () => {
-    const questions = fromZero.flatMap(({ steps }) => steps.map(({ question }) => question));
-    const longest = questions.filter(({ choices, right }) =>
-      choices.every((choice, at) => at === right || choice.length < (choices[right]?.length ?? 0)),
-    );
-    expect(longest.length).toBeLessThanOrEqual(questions.length / 3);
-  });
 });

@@ -46,7 +46,7 @@ const agree: StatementChecks[] = [
       w.is(w.at, 'c1 invoke', /^put x = 1 /),
       w.during('requestSend') === 1,
     ],
-    'The dots are *messages*: they carry x to all three.': (w) =>
+    'The arrows are *messages*: they carry x to all three.': (w) =>
       w.inRole('follower').map((name) => w.during(`${name} deliver MsgApp`)),
     'Each now has its own *copy*.': (w) => w.holding(1, w.shown).length === 3,
   },
@@ -77,6 +77,18 @@ const agree: StatementChecks[] = [
       w.is(w.shown, 'c2 return ok', /-> x = 1$/),
     ],
     'If x counts free seats on a plane, that is a problem.': general,
+  },
+  {
+    'c2 asks again, but not quickly.': (w) => w.is(w.at, 'c2 invoke', /^get x /),
+    'This time {} must check with the others first.': (w, away) => [
+      w.via(w.at) === away,
+      w.during(`${away} send MsgReadIndex`),
+    ],
+    'The check cannot cross the wall, so c2 receives no number.': (w) => [
+      w.during('drop MsgReadIndex'),
+      !w.is(w.shown, 'return ok'),
+    ],
+    'That is better than a wrong one.': general,
   },
   {
     'Copies can differ.': general,
@@ -126,7 +138,7 @@ const leader: StatementChecks[] = [
   },
   {
     'The leader keeps sending “I am here”.': (w) => w.before(`${w.laneName(w.at)} send MsgHeartbeat`) > 20,
-    'Each such *heartbeat* (grey dots) restarts the timers.': general,
+    'Each such *heartbeat* (small and grey) restarts the timers.': general,
     'Now {}, the leader, dies.': (w, dead) => [w.is(w.at, `${dead} crash`), w.leader(w.at - 2) === dead],
     'No heartbeat arrives, so a timer ends.': (w) => [
       !w.during('send MsgHeartbeat'),
@@ -188,7 +200,7 @@ const majority: StatementChecks[] = [
       w.leader() === requested,
       w.cutOff().includes(requested),
     ],
-    'Two of five are not a majority, so x = 2 does not count, and c1 gives up.': (w) => [
+    'Two of five are not a majority, so x = 2 stays dashed: it does not count, and c1 gives up.': (w) => [
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
       !w.during(`${w.leader()} commit`),
       w.during('c1 return unknown'),
@@ -208,12 +220,58 @@ const majority: StatementChecks[] = [
       w.holding(3, w.shown).length === 5,
     ],
     'Five machines cannot form two groups of three, so only one side can accept changes.': general,
-    'That is why the sides never accept conflicting changes.': general,
+    'That is why the sides never accept conflicting changes, which is called a *split brain*.': general,
   },
   {
     'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow.':
       general,
     'The next lessons go into more detail.': general,
+  },
+];
+
+const log: StatementChecks[] = [
+  {
+    'Each machine keeps a list of changes: its *log* (the rows).': general,
+    'Each change is an *entry*.': general,
+    'Now c1 puts x = 1, while c2 asks another machine to put x = 2.': (w) => {
+      const first = w.last('c1 invoke', /^put x = 1 /);
+      return [w.is(w.at, 'c2 invoke', /^put x = 2 /), w.ms(first, w.at) < 1, w.via(first) !== w.via(w.at)];
+    },
+    'Every change goes to the leader, which adds it to its log.': (w) => [
+      w.during(`${w.via(w.at)} send MsgProp to=${w.leader()}`),
+      w.during(`${w.leader()} append`) === 2,
+    ],
+    'The followers copy that log.': (w) => w.having(w.top(w.leader(), w.shown), w.shown).length === 3,
+  },
+  {
+    'Both followers die.': (w) => [w.inRole('down').length === 2, w.inRole('leader').length === 1],
+    'c1 puts x = 3, and the leader adds an entry to its log.': (w) => [
+      w.before('c1 invoke', /^put x = 3 /),
+      w.is(w.at, `${w.leader()} append`),
+    ],
+    'An entry counts only once a majority has it: then it is *committed*.': general,
+    'This one stays dashed, x stays 2, and c1 waits.': (w) => [
+      !w.during('commit'),
+      w.holding(2, w.shown).length === 3,
+      !w.during('c1 return'),
+    ],
+  },
+  {
+    '{} starts again.': (w, back) => w.last(`${back} boot`) > w.last(`${back} crash`),
+    'The other follower is still dead.': (w) => w.inRole('down', w.shown).length === 1,
+    'Two of three logs now have it, so it is committed.': (w) => [
+      w.having(w.top(w.leader()), w.shown).length === 2,
+      w.during(`${w.leader()} commit index=${w.top(w.leader()).index}`),
+    ],
+    'Both machines *apply* it: they change x to 3, and c1 receives “done”.': (w) => [
+      w.holding(3, w.shown).length === 2,
+      w.during('c1 return ok', /^put x = 3 /),
+    ],
+  },
+  {
+    'The same entries in the same order give the same copies.': general,
+    'Agreeing on one log, even when machines fail, is called *consensus*.': general,
+    'That is what Raft is for.': general,
   },
 ];
 
@@ -226,26 +284,20 @@ const election: StatementChecks[] = [
     'No message arrives.': (w) => !w.before('deliver'),
     'The first member to time out is {}.': (w, first) => [
       w.laneName(w.at) === first,
-      w.before('role preCandidate') === 1,
+      w.before('role candidate') === 1,
     ],
-    '{} first requests pre-votes.': (w, first) => [
-      w.all(`${first} send MsgPreVote`, undefined, -1, w.shown).length === 2,
-      !w.during('send MsgVote'),
-    ],
-    'Its term does not change, so a member that has only lost its connection can’t disrupt the cluster.': (
-      w,
-    ) =>
-      w.term(w.laneName(w.at), w.shown - 1) ===
-      w.term(w.laneName(w.at), w.last(`${w.laneName(w.at)} role follower`)),
-    'The others grant their pre-votes, because they have no leader either.': (w) =>
-      w.during('send MsgPreVoteResp reject=0') === 2,
+    '{} increments its term to {} and votes for itself.': (w, it, raised) =>
+      w.all(`${it} vote term=${raised} votedFor=${it}`, undefined, -1, w.shown).length,
+    'It saves both on its disk, and only then requests votes.': (w) =>
+      w.next(`${w.laneName(w.at)} syncDone`, /wal/) < w.next('send MsgVote', undefined, -1),
   },
   {
-    'Now {} increments its term to {}, votes for itself, persists both to disk, and only then requests votes.':
-      (w, it, raised) => [
-        w.before(`${it} vote term=${raised} votedFor=${it}`),
-        w.next(`${it} syncDone`, /wal/) < w.next(`${it} send MsgVote`, undefined, -1),
-      ],
+    'The request reaches {}, which has not voted in this term.': (w, it) => [
+      w.is(w.at, `${it} deliver MsgVote`),
+      !w.before(`${it} vote term=2`),
+    ],
+    'The dots above the candidate count its votes.': (w) =>
+      [w.at, w.shown].map((each, more) => w.view(w.leader(w.shown), each).votes?.granted === 1 + more),
     'There are three members.': (w) => w.members.length === 3,
     'One more vote makes two of three, so {} becomes leader without waiting for the third.': (w, it) => [
       w.leader(w.shown) === it,
@@ -260,13 +312,13 @@ const election: StatementChecks[] = [
       w.before('send MsgHeartbeat'),
       !w.during('send MsgHeartbeat'),
     ],
-    '{} later, {} reaches its election timeout without a heartbeat and starts a pre-vote.': (
+    '{} later, {} reaches its election timeout without a heartbeat and becomes a candidate.': (
       w,
       time,
       next,
     ) => [
       w.time() === time,
-      w.is(w.shown, `${next} role preCandidate`),
+      w.is(w.shown, `${next} role candidate`),
       w.ms(w.last(`${next} deliver from=${w.laneName(w.at)}`, undefined, w.shown)) >= 900,
     ],
     'Until there is a new leader, no client can write.': (w) => [
@@ -338,11 +390,11 @@ const splitVote: StatementChecks[] = [
   },
   {
     'Some time later {} tries again.': (w, it) => [
-      w.is(w.at, `${it} role preCandidate`),
-      w.before(`${it} role candidate`),
+      w.is(w.at, `${it} role candidate`),
+      w.all(`${it} role candidate`, undefined, w.last('crash'), w.at).length === 2,
     ],
     'Nothing about the network has changed.': (w) => w.before('fault') === w.before('fault', /"crash"/),
-    'The other members’ timers had not expired yet.': (w) => !w.during('role preCandidate'),
+    'The other members’ timers had not expired yet.': (w) => !w.during('role candidate'),
     'It requested votes, and became leader {} later.': (w, time) => [
       w.leader(w.shown) === w.laneName(w.at),
       w.time() === time,
@@ -351,7 +403,7 @@ const splitVote: StatementChecks[] = [
       general,
   },
   {
-    'Safety never depends on timing, but liveness does.': general,
+    '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does.': general,
     'Random timeouts ensure that eventually there is only a single candidate.': general,
   },
 ];
@@ -498,7 +550,7 @@ const replication: StatementChecks[] = [
       w.ms(w.next(`${it} deliver MsgApp`)) === 0,
       w.during(`${it} apply index=${w.top(w.leader()).index}`),
     ],
-    'A follower always lags slightly behind its leader, so it can’t serve linearizable reads on its own.':
+    'A follower always lags slightly behind its leader, so its copy can be *stale*: older than the newest write.':
       general,
   },
   {
@@ -797,7 +849,7 @@ const membership: StatementChecks[] = [
       w.before('boot') === 3,
       isRequested(w, 'addLearner', it),
     ],
-    'It is added as a learner: it receives the log, but has no vote.': (w) => [
+    'It is added as a *learner*: it receives the log, but has no vote.': (w) => [
       w.during('log', /voters=\(1 2 3\) learners=\(4\)/),
       w.during('n4 append'),
     ],
@@ -1233,7 +1285,7 @@ const redis: StatementChecks[] = [
     ],
   },
   {
-    'Redis calls its leader the primary.': general,
+    'Redis calls its leader the *primary*.': general,
     'The primary responds first, and replicates asynchronously.': general,
     'c1 gets its acknowledgement after {}.': (w, time) => [
       w.during('c1 return ok', /"set", "x"/),
@@ -1433,6 +1485,7 @@ export const statementChecks: Readonly<Record<string, readonly StatementChecks[]
   leader,
   term,
   majority,
+  log,
   election,
   replication,
   'split-vote': splitVote,
