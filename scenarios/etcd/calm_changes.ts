@@ -38,7 +38,7 @@ export const calmChanges: EtcdScenario = {
       const grows = follower === undefined || (isSmall && nemesis.random.chance(1, 3));
       if (grows && spare !== undefined) {
         if ((yield* nemesis.addMember(spare)) === 'ok') nemesis.reached(grown);
-      } else if (follower !== undefined) {
+      } else if (follower !== undefined && nemesis.leader() !== 0) {
         const removed = yield* nemesis.admin('removeMember', follower, nemesis.leader());
         if (removed === 'ok' && nemesis.members.length === 1) nemesis.reached(alone);
       }

@@ -11,10 +11,10 @@ const removed = 'the leader applied its own removal';
 export const leaderRemovesItself: EtcdScenario = {
   name: 'leader-removes-itself',
   description:
-    'The leader of two members removes itself and exits. In half of the seeds, a short partition keeps the other member from learning that the removal was committed.',
+    'The leader of two members removes itself and exits. In half of the seeds, a partition keeps the other member from learning that the removal was committed.',
   machines: { etcd: etcd({ members: 2, membersMin: 2, triggeredFaults: false }) },
   clients: 1,
-  durationMs: 12_000,
+  durationMs: 25_000,
   links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 20 * nsPerMs },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 300, anyCallsPer100: 0 }),
   *nemesis(nemesis) {
@@ -28,7 +28,8 @@ export const leaderRemovesItself: EtcdScenario = {
     nemesis.reached(removed);
     if (nemesis.random.chance(1, 2)) return;
     nemesis.partition([leader], others);
-    yield* nemesis.sleep(2000);
+    // Long enough for the leader to exit. Upstream's first waits for its requests to end.
+    yield* nemesis.sleep(10_000);
     nemesis.heal();
   },
   sometimes: [{ goal: removed }],

@@ -120,3 +120,24 @@ it('blames the wrong response in a long history, not the last one', () => {
   });
   expect(checkAuth(history, undefined).violations[0]?.operations[0]).toBe(8900);
 });
+
+it("accepts the permissions that upstream reports for root, and no other role's", () => {
+  const base = realHistory(0, 1);
+  const perm = [{ permType: 'READWRITE', key: fromText(''), range_end: fromText('\0') }];
+  const verdictFor = (name: string): string => {
+    const [role, user] = [fromText(name), fromText('root')];
+    const more = [
+      [{ kind: 'role_add', role_add: { name: role } }, { kind: 'role_add' }],
+      [
+        { kind: 'role_get', role_get: { role } },
+        { kind: 'role_get', role_get: { perm } },
+      ],
+    ].map(([request, output], i) => {
+      const id = base.length + i;
+      const times = { callNs: 2 * id, callSequence: 2 * id, returnNs: 2 * id + 1, returnSequence: 2 * id + 1 };
+      return { id, process: 1, ...times, input: { user, request }, outcome: { status: 'ok', output } };
+    });
+    return isInOrder([...base, ...(more as unknown as AuthHistory)], { stepsMax }).verdict;
+  };
+  expect(['root', 'other'].map((name) => verdictFor(name) === 'linearizable')).toEqual([true, false]);
+});
