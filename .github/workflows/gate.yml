@@ -21,4 +21,8 @@ jobs:
       - uses: ./.github/actions/conformance
         with:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
+      - uses: actions/setup-go@v5
+        with:
+          go-version: '1.26'
+          cache: false
       - run: bash .ci/run

@@ -40,6 +40,10 @@ jobs:
       - uses: ./.github/actions/conformance
         with:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
+      - uses: actions/setup-go@v5
+        with:
+          go-version: '1.26'
+          cache: false
       - run: bash .ci/install-oracles
       - if: matrix.part == 'node_suite'
         run: bash .ci/fetch-node-source "$RUNNER_TEMP/node" && echo "DETCD_NODE_SOURCE=$RUNNER_TEMP/node" >>"$GITHUB_ENV"

@@ -43,6 +43,8 @@ interface ActionBase extends Moment {
   readonly sql?: SqlFacts | undefined;
   /** Set if it is a database's report that a transaction waits. */
   readonly lockWait?: LockWait;
+  /** Set if a `preempt` fault stalled a goroutine. */
+  readonly isStall?: true;
 }
 
 /** A call or a one-way message. */

@@ -6,6 +6,7 @@
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it hit, and the retry
  *     services      the services' events, above all those that mention an id from a selected action
+ *     stalls        the last goroutines that a `preempt` fault stalled
  *     values        the few other actions that mention a value from the violation
  *     transactions  the SQL transactions behind the evidence, and their rivals (transactions.ts)
  *     difference    the first action that differs from the passing run
@@ -137,6 +138,7 @@ class Selector {
       for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
     if (this.cited.length + given.length === 0) this.addLastActions();
     if (given.length === 0) this.addServiceEvents(episodes);
+    this.addStalls();
     this.nominate(passing?.differing, Score.differing);
     return {
       actions: this.best(rowsMax - episodes.length),
@@ -453,6 +455,11 @@ class Selector {
       this.nominate(event, Score.event + (this.cited.length > 0 ? 20 : 0));
   }
 
+  private addStalls(): void {
+    const stalls = this.actions.filter(({ isStall }) => isStall);
+    for (const stall of stalls.slice(-2)) this.nominate(stall, Score.relatedEvent);
+  }
+
   /** Fills the rows. Of the actions that merely repeat one another, only the best is shown. */
   private best(rows: number): Action[] {
     const chosen: Action[] = [];
@@ -483,8 +490,8 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
 }
 
 /** A lock wait is routine, and is shown only with its transaction. */
-function isServiceEvent({ kind, lockWait }: Action): boolean {
-  return kind === 'service' && lockWait === undefined;
+function isServiceEvent({ kind, lockWait, isStall }: Action): boolean {
+  return kind === 'service' && lockWait === undefined && isStall === undefined;
 }
 
 function isFirstStart(action: Action): boolean {

@@ -68,7 +68,7 @@ export const preempt = fault('preempt', {
             ? msg('fault/preempt-anywhere', 'any line')
             : lines.length > linesShown
               ? msg('fault/preempt-lines', '{count} lines', { count: lines.length })
-              : lines.join(', '),
+              : lines.map((line) => line.split('/').slice(-2).join('/')).join(', '),
         oneIn,
         when:
           afterNs === 0

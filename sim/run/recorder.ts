@@ -84,6 +84,8 @@ interface RecordedServiceEvent extends Moment {
   readonly lane: number;
   readonly label: StructuredMessage;
   readonly lockWait?: LockWait;
+  /** Set if a `preempt` fault stalled a goroutine. */
+  readonly isStall?: true;
 }
 
 /** The machine that something happens on. */
@@ -181,6 +183,11 @@ export class Recorder {
   /** See `World.addServiceEvent`. */
   addServiceEvent(actor: Actor, label: StructuredMessage, lockWait?: LockWait): void {
     this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, ...(lockWait && { lockWait }) });
+  }
+
+  /** Called when a `preempt` fault stalls a goroutine. */
+  addStall(actor: Actor, label: StructuredMessage): void {
+    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, isStall: true });
   }
 
   /** Returns the direction of a connection in which `from` writes. */

@@ -7,12 +7,12 @@
  *     knobs           reset knobs to their defaults
  *     members         remove a member and renumber the rest
  *     faultSchedule   remove chunks of faults, then single faults
+ *     lines           narrow each `preempt` fault down to the source lines at which it must stall
  *     input           simplify the value of the scenario's arbitrary
  *     clients         remove whole clients
  *     waits           shorten the gaps between faults and operations
  *     operations      remove operations from the end, then individually
  *     pairs           remove two faults together, such as a crash and its restart
- *     lines           narrow each `preempt` fault down to the source lines at which it must stall
  *     parameters      try each fault's shrink candidates
  *     times           round the times (once, at the end)
  *
@@ -148,6 +148,7 @@ function passesFor(
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'faultSchedule', run: (search) => keepOneTriggered(search, faults) },
     { name: 'faultSchedule', run: (search) => removeEntries(search, () => true, { mayExtend: true }) },
+    { name: 'lines', run: removeStalledLines },
     { name: 'input', run: (search) => shrinkInput(search, request, true) },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
@@ -156,7 +157,6 @@ function passesFor(
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations, reduces: 'earlierOperations' },
     { name: 'pairs', run: removeFaultPairs },
-    { name: 'lines', run: removeStalledLines },
     { name: 'parameters', run: (search) => simplifyActions(search, faults) },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
   ];

@@ -4,6 +4,7 @@
  *
  *     ts, js    A file, named by its first line. TypeScript must compile under `strict` and `nodenext`.
  *               A file that the document mentions only once is also run.
+ *     go        A file, named by its first line. The document is skipped without Go.
  *     sh        Commands. They must exit with 0, or with 1 after `# fails` and 3 after `# inconclusive`.
  *     console   Commands after `$ `, with expected output lines. Numbers and `...` match anything.
  *     text      Not executed.
@@ -23,6 +24,7 @@ import { missingBrowser } from '../browser/chromium.ts';
 import { hasEtcd } from '../etcd_process.ts';
 import { hasPostgres } from '../fleet/postgres.ts';
 import { hasOracle } from '../oracle.ts';
+import { hasGo } from '../runtimes/go/support.ts';
 import { root } from '../tidy/sources.ts';
 import { instances, notRunHere, scripts, waitingScript } from './instances.ts';
 import { equipped, Job, sh, tarball, write } from './installed.ts';
@@ -37,6 +39,7 @@ interface Command {
 }
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const fileLanguages = ['ts', 'js', 'go'];
 const inClone = ['README.md', 'CONTRIBUTING.md'];
 const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
   (name) => `docs/${name}`,
@@ -184,11 +187,12 @@ function folderFor(path: string): string {
 }
 
 async function runDocument(path: string): Promise<void> {
+  if (!hasGo && blocksOf(path).some(({ language }) => language === 'go')) return;
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
     for (const { language, text } of blocksOf(path)) {
-      if (language === 'ts' || language === 'js') {
+      if (fileLanguages.includes(language)) {
         files.push(/^\/\/ (\S+)/.exec(text)?.[1] as string);
         write(folder, { [files.at(-1) as string]: text });
       } else if (language !== 'text')
@@ -214,8 +218,8 @@ async function runDocument(path: string): Promise<void> {
 it('every block has a known language, and no command is outside a block', () => {
   for (const path of documents) {
     for (const { language, text } of blocksOf(path)) {
-      expect(['ts', 'js', 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
-      if (language === 'ts' || language === 'js') expect(text, path).toMatch(/^\/\/ \S+\.\w+\n/);
+      expect([...fileLanguages, 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
+      if (fileLanguages.includes(language)) expect(text, path).toMatch(/^\/\/ \S+\.\w+\n/);
       if (language === 'text') expect(text, path).not.toMatch(/^(?:\$|np[mx]) /m);
     }
     expect(read(path).replaceAll(/^```[^]*?^```$/gm, ''), path).not.toMatch(

@@ -11,6 +11,7 @@
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import type { ProcessHost } from '../../run/process.ts';
+import { Kind } from '../../trace/kinds.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
@@ -56,6 +57,8 @@ export class GoScheduler {
   private deadlineNs = Infinity;
   private armedNs = Infinity;
   private points = 0;
+  /** The first trace event that `attributeEvents` has not seen. */
+  private nextEvent = 0;
   private onNextPoint: ((site: Site | null) => void) | null = null;
   private slice = { ns: 0, endNs: -Infinity };
 
@@ -63,6 +66,7 @@ export class GoScheduler {
     this.host = host;
     this.symbols = symbols;
     this.runTurn = runTurn;
+    this.nextEvent = host.world.trace.length;
     this.order = host.forkRandom().fork('goroutines');
     this.lateness = host.forkRandom().fork('timers');
   }
@@ -92,7 +96,10 @@ export class GoScheduler {
       pick: (count: number) => this.order.below(count),
       preempt: (sp: number) => this.preempt(sp),
       poll: (delayNs: number) => this.poll(delayNs),
-      wait: (goroutine: number) => void (this.operation.goroutine = goroutine),
+      wait: (goroutine: number) => {
+        this.operation.goroutine = goroutine;
+        this.nextEvent = this.host.world.trace.length;
+      },
       result: (goroutine: number) => this.results.get(goroutine),
       monotonic_clock: () => uptimeNs + this.readClock(),
     };
@@ -121,6 +128,7 @@ export class GoScheduler {
   /** A negative delay has no limit. */
   private poll(delayNs: number): number {
     const event = this.events.shift();
+    this.nextEvent = this.host.world.trace.length;
     if (event !== undefined || delayNs === 0) return event ?? noEvent;
     this.points = 0;
     this.deadlineNs = delayNs < 0 ? Infinity : this.clockNs + delayNs;
@@ -146,9 +154,23 @@ export class GoScheduler {
   private preempt(sp: number): boolean {
     this.onNextPoint?.(this.symbols.siteOnStack(sp));
     this.onNextPoint = null;
+    this.attributeEvents(sp);
     const stallNs = ++this.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(sp);
     if (stallNs > 0) this.block((finish) => this.host.post(() => finish(0), stallNs));
     return stallNs > 0;
+  }
+
+  /** Tells the recorder which line made the last system call, unless it blocked. */
+  private attributeEvents(sp: number): void {
+    const { recorder, trace } = this.host.world;
+    if (recorder?.hasSources !== true || this.nextEvent === trace.length) return;
+    const site = this.symbols.siteOnStack(sp);
+    for (; site !== null && this.nextEvent < trace.length; this.nextEvent++) {
+      // What follows a fault is not the program's doing.
+      if (trace.kinds[this.nextEvent] === Kind.fault) break;
+      recorder.sources.set(this.nextEvent, { file: site.file, line: site.line });
+    }
+    this.nextEvent = trace.length;
   }
 
   private drawStallNs(sp: number): number {
@@ -163,7 +185,7 @@ export class GoScheduler {
     // Without `lines` there can be thousands.
     if (preemption.settings.lines !== undefined && world.recorder !== null) {
       const time = formatShortDuration(stallNs);
-      world.recorder.addServiceEvent(
+      world.recorder.addStall(
         machine,
         msg('go/stall', 'a goroutine stalls for {time} at {line}', { time, line }),
       );

@@ -1,8 +1,9 @@
 /** Runs the experiments of testdata/probe on the world's clocks, disks and network. */
 import { describe, expect, it } from 'vitest';
 import { processes, versions } from '../../../sim/run/deployment.ts';
+import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
-import { hasGo, lineOf, probe, probeFolder, simulated } from './support.ts';
+import { hasGo, lineOf, probe, probeFolder, scenarioOf, simulated } from './support.ts';
 
 const alone = (command: string) => simulated({ machines: { app: probe(command) } });
 
@@ -66,6 +67,13 @@ describe.runIf(hasGo)('a Go process', () => {
       ['plain', 143, false],
       ['handles', 143, true],
     ]);
+  });
+
+  it('gives a recorder the source line of a log, without changing the run', () => {
+    const request = { scenario: scenarioOf({ machines: { app: probe('tick') } }), seed: '1' };
+    const run = openRun({ ...request, capture: 'sources' });
+    expect(run.close().info.digest).toBe(runScenario(request).info.digest);
+    expect(run.world.recorder?.sources.get(run.world.logs.eventsOf('tick')[0] ?? -1)).toEqual(lineOf('the output'));
   });
 
   it('is upgraded by versions()', () => {

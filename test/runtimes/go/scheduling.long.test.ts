@@ -75,6 +75,11 @@ describe.runIf(hasGo)('preemption', () => {
     );
   });
 
+  it('warns of a goroutine that never stops spinning', () => {
+    const { info } = simulated({ machines: { app: probe('forever') }, durationMs: 1000 });
+    expect(info.warnings).toMatchObject([{ messageId: 'go/spinning', location: lineOf('the spinning') }]);
+  });
+
   it('lets time pass for a goroutine that spins', () => {
     expect(simulated({ machines: { app: probe('spin') } }).state.logs('spin')).toHaveLength(1);
   });

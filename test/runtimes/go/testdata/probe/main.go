@@ -24,6 +24,7 @@ var experiments = map[string]func(){
 	"exit":     func() { os.Exit(3) },
 	"spawn":    spawn,
 	"spin":     spin,
+	"forever":  forever,
 	"loop":     loop,
 	"files":    files,
 	"journal":  journal,
@@ -50,7 +51,7 @@ func report(topic string, fields ...any) {
 			line += fmt.Sprintf(`,%q:%q`, fields[i], fmt.Sprint(value))
 		}
 	}
-	fmt.Println(line + "}")
+	fmt.Println(line + "}") // the output
 }
 
 func check(err error) {
@@ -147,6 +148,12 @@ func spin() {
 	for start := time.Now(); time.Since(start) < 3*time.Millisecond; {
 	}
 	report("spin")
+}
+
+func forever() {
+	for {
+		runtime.Gosched() // the spinning
+	}
 }
 
 func loop() { // the loop
