@@ -165,12 +165,12 @@ export class GoScheduler {
     const { recorder, trace } = this.host.world;
     if (recorder?.hasSources !== true || this.nextEvent === trace.length) return;
     const site = this.symbols.siteOnStack(sp);
-    for (; site !== null && this.nextEvent < trace.length; this.nextEvent++) {
-      // What follows a fault is not the program's doing.
-      if (trace.kinds[this.nextEvent] === Kind.fault) break;
-      recorder.sources.set(this.nextEvent, { file: site.file, line: site.line });
-    }
+    const first = this.nextEvent;
     this.nextEvent = trace.length;
+    if (site === null) return;
+    // What follows a fault is not the program's doing.
+    for (let event = first; event < trace.length && trace.kinds[event] !== Kind.fault; event++)
+      recorder.sources.set(event, { file: site.file, line: site.line });
   }
 
   private drawStallNs(sp: number): number {
