@@ -11,6 +11,7 @@ const nodeOnly = [
   'sim/runtimes/node/',
   'sim/runtimes/posix/',
   'sim/services/etcd/gateway/',
+  'sim/services/etcd/upstream/',
   'sim/services/postgres/',
   'sim/services/redis/',
   'sim/api/',
