@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { generate } from 'lean-qr/nano';
@@ -55,7 +55,7 @@ describePage('teaching features', (stage) => {
     await page.keyboard.press('PageDown');
     await page.waitForSelector('.lesson-home');
     await page.keyboard.press('PageDown');
-    await notes.getByRole('heading', { name: '1 of 4: An election timer expires' }).waitFor();
+    await notes.getByRole('heading', { name: '1 of 3: Two changes at once' }).waitFor();
     await page.waitForSelector('.ring-logs rect');
     expect(await page.locator('.buttons').isVisible()).toBe(false);
     await page.keyboard.press('Escape');
@@ -75,6 +75,7 @@ describePage('teaching features', (stage) => {
     await page.getByRole('button', { name: /^Copy a link/ }).click();
     await page.waitForFunction('window.wasSeen');
     await page.keyboard.press('s');
+    await page.waitForSelector('.ring-view:not([aria-busy])');
     await page.locator('.ring-bar input').fill('3456');
     const there = await machines(page);
     expect(there.join()).toContain('down');
@@ -94,7 +95,7 @@ describePage('teaching features', (stage) => {
     expect(frame.replaceAll('&amp;', '&')).toContain(`src="${link}&embed"`);
     await page.goto('about:blank');
     await page.goto(`${link}&embed`);
-    await page.waitForSelector('.ring-machines circle');
+    await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
     expect([await machines(page), await page.locator('.ring-bar b').textContent()]).toEqual([
       there,
       '3.456 s',
@@ -151,6 +152,22 @@ describePage('teaching features', (stage) => {
     expect(errors).toEqual([]);
     await page.close();
   });
+
+  it.runIf(process.env['DETCD_UPDATE'] === '1')(
+    'records the clip of the documents',
+    { timeout: 600_000 },
+    async () => {
+      const link = 'scenario=lesson-leaders-die&seed=1&durationMs=7000&stage&t=0';
+      const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
+      await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
+      await page.getByRole('button', { name: /^Share/ }).click();
+      await page.getByRole('spinbutton', { name: /from second/ }).fill('2.1');
+      await page.getByRole('spinbutton', { name: /to second/ }).fill('4.6');
+      page.setDefaultTimeout(500_000);
+      writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
+      await page.close();
+    },
+  );
 
   it('the offline file has the lessons and the simulator, and makes no requests', async () => {
     const { page, errors, requests } = await stage.browser.open(`${stage.home}#lessons`, still);

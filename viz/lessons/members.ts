@@ -54,6 +54,7 @@ export const snapshotInstall: Lesson = {
   id: 'snapshot',
   title: 'A snapshot',
   summary: 'What a leader does when a member needs entries that have been compacted.',
+  shows: { subjects: ['snapshots'] },
   runs: [{ name: 'snapshot', scenario: 'lesson-snapshot', seed: '1' }],
   steps: [
     {
@@ -61,14 +62,15 @@ export const snapshotInstall: Lesson = {
       waits: 'the leader to save a snapshot',
       when: thereafter(injected('partition'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
+      terms: ['A *snapshot* is a copy of a member’s whole state: every key with its value.'],
       text: ({ run, at }) =>
         t`${nameOf(run, isolated(run))} is partitioned. ${laneNameAt(run, at)} has just saved a snapshot of its whole state as of entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
         prompt: 'What is a snapshot for?',
         choices: [
-          'As a backup for operators',
-          'So that most of the log before it can be discarded',
-          'To make reads faster',
+          'To undo entries that turn out to be wrong',
+          'To let the member discard old entries',
+          'To serve reads without asking the leader',
         ],
         right: 1,
       },
@@ -91,9 +93,9 @@ export const snapshotInstall: Lesson = {
         prompt:
           'The follower rejects the next append and reports where its log ends. What can the leader send?',
         choices: [
-          'The entries from there on',
-          'Its whole state, because it no longer has those entries',
-          'Nothing: the member must be replaced',
+          'The entries from there on, as it always does',
+          'Its whole state, instead of the entries',
+          'Only its newest entries, leaving a gap',
         ],
         right: 1,
       },
@@ -115,9 +117,9 @@ export const snapshotInstall: Lesson = {
       question: {
         prompt: 'What happens to them?',
         choices: [
-          'The missing keys are added',
-          'The database is replaced, and the log restarts after the snapshot',
-          'They are kept alongside it',
+          'The keys that it lacks are merged into them',
+          'Both are replaced by the snapshot',
+          'Its log is kept, and replayed on the snapshot',
         ],
         right: 1,
       },
@@ -139,7 +141,11 @@ export const snapshotInstall: Lesson = {
       text: 'Meanwhile the leader has appended more entries.',
       question: {
         prompt: 'How does the member get the entries after the snapshot?',
-        choices: ['By another snapshot', 'As appends, from the leader’s log', 'By asking the other follower'],
+        choices: [
+          'In a second, smaller snapshot',
+          'As appends, from the leader’s log',
+          'By asking the other follower for them',
+        ],
         right: 1,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === isolated(run)),
@@ -173,6 +179,7 @@ export const membershipChange: Lesson = {
   title: 'A membership change',
   summary:
     'How a cluster adds and removes members, even its leader, without ever having two disjoint majorities.',
+  shows: { subjects: ['quorum', 'log'] },
   runs: [{ name: 'membership', scenario: 'lesson-membership', seed: '1' }],
   steps: [
     {
@@ -180,11 +187,12 @@ export const membershipChange: Lesson = {
       waits: 'a machine to be added',
       when: requested('addLearner'),
       camera: { beforeMs: 120, afterMs: 40 },
+      terms: ['A *voter* is a member that has a vote. A *quorum* is a majority of the voters.'],
       text: ({ run }) =>
-        t`The cluster has three members, and n${memberOf(run, 'addLearner')} is about to join. It is added as a learner: it receives the log, but has no vote.`,
+        t`The cluster has three members, and n${memberOf(run, 'addLearner')} is about to join. It is added as a *learner*: it receives the log, but has no vote.`,
       question: {
         prompt: 'Its log is empty. How many members now make a majority?',
-        choices: ['Two, as before', 'Three of four', 'All'],
+        choices: ['Two of three, as before', 'Three of four, from now on', 'Three, once it has the log'],
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
@@ -203,13 +211,14 @@ export const membershipChange: Lesson = {
       waits: 'its promotion',
       when: requested('promoteMember'),
       camera: { beforeMs: 200, afterMs: 60 },
+      terms: ['A *promotion* turns a learner into a voter.'],
       text: ({ run }) => t`Now an operator requests the promotion of n${memberOf(run, 'promoteMember')}.`,
       question: {
         prompt: 'When does the leader accept the request?',
         choices: [
-          'Always',
-          'When the learner has nearly caught up with the leader',
-          'When all members agree',
+          'Immediately, because an operator asks for it',
+          'When the learner has nearly caught up',
+          'When every voter has agreed to it',
         ],
         right: 1,
       },
@@ -235,9 +244,9 @@ export const membershipChange: Lesson = {
       question: {
         prompt: 'What happens?',
         choices: [
-          'The request is rejected: a leader can’t be removed',
-          'The leader commits its own removal and exits, and the others elect a successor',
-          'The cluster stops permanently',
+          'It is rejected, because a leader can’t be removed',
+          'It commits its own removal, and another is elected',
+          'It leaves at once, and its successor commits the change',
         ],
         right: 1,
       },
