@@ -86,9 +86,9 @@ const twoHolders: EtcdScenario = {
       if (session.status !== 'ok') continue;
       const owned = yield* new Mutex(session.value, bytes('lock')).lock(2 * workMs);
       if (owned.status === 'ok') {
-        client.note('starts working', {});
+        client.note('starts working', { token: owned.value.token });
         yield* client.sleep(workMs);
-        client.note('stops working', {});
+        client.note('stops working', { token: owned.value.token });
       }
       yield* session.value.close(3000);
     }

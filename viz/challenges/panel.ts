@@ -142,7 +142,7 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
       used,
       h('b', {}, t`Faults: ${counted.length} of ${challenge.budget}`),
       counted.length === 0
-        ? h('p', { class: 'quiet' }, t`Click a machine to inject one. Repairs are free.`)
+        ? h('p', { class: 'quiet' }, t`Click a machine to inject one, and Play to let time pass. Repairs are free.`)
         : h('ol', {}, ...counted.map((faults) => h('li', {}, describeFaults(faults, info)))),
     );
   };
@@ -205,7 +205,15 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
   );
   page.classList.add('with-bug-panel', 'in-challenge');
   document.title = `${translated(challenge.title)} \u00b7 detcd`;
-  session.onChange((change) => change === 'model' && showFaults());
+  let isViolated = false;
+  session.onChange((change) => {
+    if (change !== 'model') return;
+    showFaults();
+    // Invariants are checked while the run is live, so the player need not ask.
+    if (isViolated || !session.model.info.verdict.violations.some(({ id }) => id === challenge.goal)) return;
+    isViolated = true;
+    onCheck();
+  });
   showFaults();
   if (!session.live) void showScore(session.model.info);
 }

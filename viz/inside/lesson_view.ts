@@ -3,15 +3,17 @@ import type { LessonView, Scene } from '../lessons/lesson.ts';
 import { specOf } from '../live/run_link.ts';
 import type { ChangeKind, MemberStep, RecordRequest } from '../model/member_recording.ts';
 import type { RunModel } from '../model/run_model.ts';
+import type { PartName } from './captions.ts';
 import type { RecordedMember } from './forks.ts';
 import { MemberView, record } from './member_view.ts';
 import { prefersReducedMotion } from './picture.ts';
 
 /**
  * Where the view rests for a step's question, and for its answer. Each is the member's first step of that kind
- * from the time of the lesson step's event on. Null stands for its last step before that time.
+ * from the time of the lesson step's event on. Null stands for its last step before that time. `subject` is
+ * the part that the question is about, if that is not the part that its step changes.
  */
-export type Stops = readonly [question: ChangeKind | null, answer: ChangeKind | null];
+export type Stops = readonly [question: ChangeKind | null, answer: ChangeKind | null, subject?: PartName];
 
 /** How a lesson uses the view. */
 export interface InsidePlan {
@@ -79,6 +81,7 @@ export function insideView(plan: InsidePlan): (scenes: readonly Scene[]) => Less
       );
       rested = target;
       if (isPlayed) await view.play(lessonSpeed);
+      if (!isAnswered && stops[2] !== undefined && call === calls) view.reveal(stops[2]);
     };
     return {
       element: view.element,

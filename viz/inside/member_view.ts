@@ -9,7 +9,7 @@ import { button, h, replaceChildren } from '../drawing/dom.ts';
 import type { MemberStep, RecordRequest } from '../model/member_recording.ts';
 import { callWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
-import { captionOf } from './captions.ts';
+import { captionOf, type PartName } from './captions.ts';
 import { type PowerLossMode, type RecordedMember, withPowerLoss, withRequest } from './forks.ts';
 import { MemberPicture, prefersReducedMotion } from './picture.ts';
 import '../style/inside.css';
@@ -119,6 +119,11 @@ export class MemberView {
     this.picture.element.focus({ preventScroll: true });
   }
 
+  /** Brings a part into view, on a screen that is too small for all of them. */
+  reveal(part: PartName): void {
+    this.picture.reveal(part);
+  }
+
   showError(error: unknown): void {
     this.title.textContent = t`Could not replay the run: ${reasonOf(error)}`;
     this.detail.textContent = '';
@@ -208,7 +213,9 @@ export class MemberView {
       h('span', { class: 'member-name' }, `n${recording.member} \u00b7 ${role}`),
       title,
     );
-    this.detail.textContent = this.isInLesson && !isFork ? '' : detail;
+    const explanation =
+      recording.steps.length === 1 ? t`Nothing happens next. Send the member a request, or cut its power.` : detail;
+    this.detail.textContent = this.isInLesson && !isFork ? '' : explanation;
     this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated);
     this.slider.max = String(this.lastIndex);
     this.slider.value = String(index);
@@ -326,7 +333,7 @@ export class MemberView {
         : h(
             'div',
             { role: 'group', 'aria-label': t`Requests` },
-            h('label', {}, t`Key`, this.key),
+            h('label', {}, h('span', {}, t`Key`), this.key),
             ...requests,
           ),
     );

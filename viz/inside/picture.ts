@@ -54,7 +54,13 @@ export class MemberPicture {
     replaceChildren(element, ...new StepDrawing(step, before, active).tiers());
     element.scrollTop = scrollTop;
     if (oldPlaces !== null) this.animate(oldPlaces);
-    const part = element.querySelector<HTMLElement>(`[data-part="${active[0]}"]`);
+    this.reveal(active[0], isMoving);
+  }
+
+  /** Scrolls a part to the middle of the picture. */
+  reveal(name: PartName | undefined, isMoving = false): void {
+    const { element } = this;
+    const part = element.querySelector<HTMLElement>(`[data-part="${name}"]`);
     if (part === null) return;
     const top = part.offsetTop - Math.max(0, element.clientHeight - part.offsetHeight) / 2;
     element.scrollTo({ top, behavior: isMoving ? 'smooth' : 'instant' });
@@ -107,7 +113,9 @@ function item(
 const number = (value: number): HTMLElement => h('b', {}, String(value));
 const code = (text: string): HTMLElement => h('code', {}, text);
 const tag = (text: string): HTMLElement => h('small', {}, text);
-const note = (text: string): HTMLElement => h('p', { class: 'part-note' }, text);
+/** A part's footer. Each fact stays on one line. */
+const note = (...facts: string[]): HTMLElement =>
+  h('p', { class: 'part-note' }, ...facts.map((fact) => h('span', {}, fact)));
 const row = (...children: Child[]): HTMLElement => h('div', { class: 'items-row' }, ...children);
 
 function recordText({ key, value }: RevisionView): string {
@@ -234,11 +242,7 @@ class StepDrawing {
           tag(index > commit ? t`uncommitted` : index > applied ? t`committed` : t`applied`),
         );
       }),
-      note(
-        [t`commit index ${commit}`, ...followers.map(({ member, match }) => t`n${member} has ${match}`)].join(
-          ' \u00b7 ',
-        ),
-      ),
+      note(t`commit index ${commit}`, ...followers.map(({ member, match }) => t`n${member} has ${match}`)),
     ];
   }
 
@@ -274,7 +278,7 @@ class StepDrawing {
           ),
         ),
       ),
-      note(facts.join(' \u00b7 ')),
+      note(...facts),
     ];
   }
 
@@ -427,7 +431,7 @@ class StepDrawing {
           ...leaves.map(node),
         ),
       ),
-      h('p', { class: 'part-note db-facts' }, facts.join(' \u00b7 ')),
+      h('p', { class: 'part-note db-facts' }, ...facts.map((fact) => h('span', {}, fact))),
     ];
   }
 }

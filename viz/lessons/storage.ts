@@ -71,7 +71,7 @@ export const writeAheadLog: Lesson = {
     stops: [
       ['request', 'walWrite'],
       ['walSync', 'response'],
-      ['response', 'metaSynced'],
+      ['response', 'metaSynced', 'db'],
       ['walWrite', 'readWal'],
       ['response', 'openBackend'],
       ['readWal', 'store'],
@@ -236,12 +236,12 @@ export const mvcc: Lesson = {
   view: insideView({
     member,
     stops: [
-      ['request', 'metaSynced'],
+      ['request', 'metaSynced', 'db'],
       ['request', 'lookup'],
-      ['request', 'metaSynced'],
-      ['request', 'metaSynced'],
+      ['request', 'metaSynced', 'db'],
+      ['request', 'metaSynced', 'db'],
       ['request', 'response'],
-      ['request', 'defragRename'],
+      ['request', 'defragRename', 'db'],
     ],
   }),
   steps: [
