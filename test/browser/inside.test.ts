@@ -1,7 +1,9 @@
+import { writeFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
+import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
 
 const reduced = { reducedMotion: 'reduce' } as const;
@@ -50,6 +52,10 @@ describePage('the view inside a member', (stage) => {
       [await textOf(page, 'cachedWal'), await textOf(page, 'wal')].map((text) => text.includes('put x = 2')),
     ).toEqual([true, false]);
     expect(await page.evaluate('document.getAnimations().length')).toBe(0);
+    if (process.env['DETCD_UPDATE'] === '1') {
+      await page.setViewportSize(laptop);
+      writeFileSync(new URL('../../docs/inside.png', import.meta.url), smallPng(await page.screenshot()));
+    }
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
     await page.getByRole('button', { name: 'Cut the power' }).press('Enter');
     await page.waitForSelector('[data-step=crash]');

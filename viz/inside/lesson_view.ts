@@ -1,8 +1,8 @@
 /** Lets a lesson play its steps inside a member instead of on the stage. */
 import type { LessonView, Scene } from '../lessons/lesson.ts';
-import { specOf } from '../live/run_link.ts';
 import type { ChangeKind, MemberStep, RecordRequest } from '../model/member_recording.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { specOf } from '../model/run_source.ts';
 import type { PartName } from './captions.ts';
 import type { RecordedMember } from './forks.ts';
 import { MemberView, record } from './member_view.ts';

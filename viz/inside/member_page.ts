@@ -3,9 +3,9 @@
  * shared as a link to the page, which holds the run with its forks, the member and the step.
  */
 import { button, h } from '../drawing/dom.ts';
-import { runParams, specOf, specOfLink } from '../live/run_link.ts';
+import { runParams, specOfLink } from '../live/run_link.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { linkParams } from '../model/run_source.ts';
+import { linkParams, specOf } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import { prefixHash } from '../model/trace.ts';
 import { languageSwitch, logo } from '../page/header.ts';

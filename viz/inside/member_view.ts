@@ -9,6 +9,7 @@ import { button, h, replaceChildren } from '../drawing/dom.ts';
 import type { MemberStep, RecordRequest } from '../model/member_recording.ts';
 import { callWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
+import { present } from '../panels/stage.ts';
 import { captionOf, type PartName } from './captions.ts';
 import { type PowerLossMode, type RecordedMember, withPowerLoss, withRequest } from './forks.ts';
 import { MemberPicture, prefersReducedMotion } from './picture.ts';
@@ -89,6 +90,7 @@ export class MemberView {
       this.undo,
       isInLesson ? null : this.mode,
       this.cut,
+      isInLesson ? button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present') : null,
     );
     this.element = h(
       'section',

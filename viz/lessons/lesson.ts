@@ -96,7 +96,7 @@ export interface LessonView {
   readonly element: HTMLElement;
   /**
    * Plays up to the question of a step (counted from 0), or up to its answer if `isAnswered`. Resolves when
-   * the picture rests, or when another call interrupts this one.
+   * the picture rests, or when another call interrupts this one. A repeated call skips the animation.
    */
   play(step: number, isAnswered: boolean): Promise<void>;
 }

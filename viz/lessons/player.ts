@@ -156,6 +156,7 @@ export class LessonPlayer {
 
   private skip(): void {
     this.parts?.skipStage();
+    void this.view?.play(this.place.step, true);
     this.showAnswer();
   }
 

@@ -250,7 +250,7 @@ interface StageHost {
 }
 
 /** Enters presentation mode: full screen, large text and no tools. The mode persists across lessons. */
-function present(): void {
+export function present(): void {
   const root = document.documentElement;
   const leave = (): void => {
     root.classList.remove('presenting');
