@@ -142,7 +142,11 @@ export function attachChallenge({ page, side, session }: RunParts, challenge: Ch
       used,
       h('b', {}, t`Faults: ${counted.length} of ${challenge.budget}`),
       counted.length === 0
-        ? h('p', { class: 'quiet' }, t`Click a machine to inject one, and Play to let time pass. Repairs are free.`)
+        ? h(
+            'p',
+            { class: 'quiet' },
+            t`Click a machine to inject one, and Play to let time pass. Repairs are free.`,
+          )
         : h('ol', {}, ...counted.map((faults) => h('li', {}, describeFaults(faults, info)))),
     );
   };

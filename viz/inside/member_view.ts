@@ -90,7 +90,9 @@ export class MemberView {
       this.undo,
       isInLesson ? null : this.mode,
       this.cut,
-      isInLesson ? button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present') : null,
+      isInLesson
+        ? button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present')
+        : null,
     );
     this.element = h(
       'section',
@@ -216,7 +218,9 @@ export class MemberView {
       title,
     );
     const explanation =
-      recording.steps.length === 1 ? t`Nothing happens next. Send the member a request, or cut its power.` : detail;
+      recording.steps.length === 1
+        ? t`Nothing happens next. Send the member a request, or cut its power.`
+        : detail;
     this.detail.textContent = this.isInLesson && !isFork ? '' : explanation;
     this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated);
     this.slider.max = String(this.lastIndex);
