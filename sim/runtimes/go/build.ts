@@ -5,8 +5,8 @@
  *     hash   the hash of the module. A seed gives the same run only on the same module
  *
  * A released program is built in an empty module that requires it. A directory is built where it is, and
- * nothing is written there. Equal inputs give an equal module on every computer, so no path of the cache may
- * reach the compiler's output.
+ * nothing is written there but what Go finds missing in go.work.sum. Equal inputs give an equal module on every
+ * computer, so no path of the cache may reach the compiler's output.
  */
 import {
   existsSync,
