@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { accessProblems, focusOrder } from './access.ts';
+import { lessons } from '../viz/lessons/course.ts';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('the start page', (stage) => {
@@ -40,7 +41,7 @@ describePage('the start page', (stage) => {
     expect(found).toBeLessThan(all);
     await page.locator('.entry-card').nth(1).click();
     await page.waitForSelector('.lesson-card');
-    expect(await page.locator('.lesson-card').count()).toBe(22);
+    expect(await page.locator('.lesson-card').count()).toBe(lessons.length);
     expect(await accessProblems(page)).toEqual([]);
     await page.close();
   });

@@ -92,12 +92,13 @@ export class RingCanvas {
   private readonly boxes: Box[] = [];
   private readonly discs: (Point & { readonly radius: number })[] = [];
 
-  constructor(palette: Palette, width: number, height: number) {
+  /** `hasLargeType` is for beginners' lessons, whose pictures have less in them. */
+  constructor(palette: Palette, width: number, height: number, hasLargeType: boolean) {
     this.palette = palette;
     this.width = width;
     this.height = height;
     this.isSmall = width < 420 || height < 380;
-    this.font = this.isSmall ? 11 : 14;
+    this.font = this.isSmall ? 11 : hasLargeType ? 17 : 14;
   }
 
   add(layer: Layer, shape: Attributes): void {
@@ -167,7 +168,7 @@ export class RingCanvas {
    * first, and then the opposite one.
    */
   float(chip: Chip, points: readonly Point[], aside: Point): void {
-    const size = this.isSmall ? 11 : 13;
+    const size = Math.max(11, this.font - 1);
     const [width, height] = [Math.min(11 * size, this.chipWidth(chip.text, size)), size + 7];
     const distance = 8 + (Math.abs(aside.x) * width + Math.abs(aside.y) * height) / 2;
     for (const { x, y } of points) {

@@ -50,6 +50,8 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
   const { status, result, response } = operation;
   if (plain !== null || isSuccessfulGet(operation)) return translated(plainResponse(operation));
   if (status === Status.unknown) return t`no response`;
+  // etcd rejects requests in these words until its first leader has set the cluster's version.
+  if (result.endsWith('not capable')) return t`not ready`;
   // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".
   if (status === Status.fail) return translated(result.split(': ').at(-1) ?? '');
   if (!/^[[{]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));

@@ -135,7 +135,7 @@ function drawVotes(
   const { vote } = colorsOf(palette);
   const text = plain === 'glance' ? '' : isPreVote ? t`${granted} pre-votes` : t`${granted} votes`;
   const [size, pitch, pips] = [
-    canvas.isSmall ? 11 : 13,
+    Math.max(11, canvas.font - 2),
     canvas.isSmall ? 9 : 12,
     Math.min(voters, detailedMax),
   ];

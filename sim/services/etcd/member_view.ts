@@ -52,7 +52,7 @@ export class MemberViewer {
     if (raft === null || state === null) return null;
     const { backend, alarms } = state;
     return {
-      role: raft.isLearner ? 'learner' : undefined,
+      role: roleOf(raft),
       data: this.copyOf(state.store),
       timer: this.timerOf(raft, member.lastTickNs / nsPerMs),
       votes: this.votesOf(raft, nowMs),
@@ -142,6 +142,12 @@ function unlessDamaged<Value>(read: () => Value): Value | undefined {
   } catch {
     return undefined;
   }
+}
+
+function roleOf({ id, role, isLearner, config }: Raft): string | undefined {
+  if (isLearner) return 'learner';
+  // A leader that has committed its own removal keeps its role until it exits.
+  return role.kind === 'leader' && !config.voters.includes(id) ? 'removed' : undefined;
 }
 
 function leasesOf({ lessor }: MemberState): LeaseView[] {
