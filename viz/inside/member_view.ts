@@ -9,7 +9,8 @@ import { button, h, replaceChildren } from '../drawing/dom.ts';
 import type { MemberStep, RecordRequest } from '../model/member_recording.ts';
 import { callWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
-import { captionOf } from './captions.ts';
+import { present } from '../panels/stage.ts';
+import { captionOf, type PartName } from './captions.ts';
 import { type PowerLossMode, type RecordedMember, withPowerLoss, withRequest } from './forks.ts';
 import { MemberPicture, prefersReducedMotion } from './picture.ts';
 import '../style/inside.css';
@@ -89,6 +90,9 @@ export class MemberView {
       this.undo,
       isInLesson ? null : this.mode,
       this.cut,
+      isInLesson
+        ? button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present')
+        : null,
     );
     this.element = h(
       'section',
@@ -117,6 +121,11 @@ export class MemberView {
   /** Moves the keyboard focus to the picture, where the arrow keys step and Space plays. */
   focus(): void {
     this.picture.element.focus({ preventScroll: true });
+  }
+
+  /** Brings a part into view, on a screen that is too small for all of them. */
+  reveal(part: PartName): void {
+    this.picture.reveal(part);
   }
 
   showError(error: unknown): void {
@@ -208,7 +217,11 @@ export class MemberView {
       h('span', { class: 'member-name' }, `n${recording.member} \u00b7 ${role}`),
       title,
     );
-    this.detail.textContent = this.isInLesson && !isFork ? '' : detail;
+    const explanation =
+      recording.steps.length === 1
+        ? t`Nothing happens next. Send the member a request, or cut its power.`
+        : detail;
+    this.detail.textContent = this.isInLesson && !isFork ? '' : explanation;
     this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated);
     this.slider.max = String(this.lastIndex);
     this.slider.value = String(index);
@@ -326,7 +339,7 @@ export class MemberView {
         : h(
             'div',
             { role: 'group', 'aria-label': t`Requests` },
-            h('label', {}, t`Key`, this.key),
+            h('label', {}, h('span', {}, t`Key`), this.key),
             ...requests,
           ),
     );
