@@ -69,7 +69,9 @@ export class Ring {
     const { width, height } = view.offscreen ?? { width: element.clientWidth, height: element.clientHeight };
     if (width === 0 || height === 0) return;
     const scale = Math.max(1, Math.min(width / usualSize.width, height / usualSize.height));
-    const instant = this.instantOn(new RingCanvas(view.palette, width / scale, height / scale, view.plain !== null));
+    const instant = this.instantOn(
+      new RingCanvas(view.palette, width / scale, height / scale, view.plain !== null),
+    );
     const { canvas, focus, network, clients, plain } = instant;
     const area = this.drawTablesAndLegend(instant);
     const hasChips = focus.subjects.some((subject) => chipSubjects.includes(subject));

@@ -254,7 +254,9 @@ export function drawMessages(frame: RingFrame): void {
   const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
   const labelled = new Set<string>();
   // A link has room for one label, and a snapshot matters most.
-  rows.sort((a, b) => Number(messages.groups[b] === Group.snapshot) - Number(messages.groups[a] === Group.snapshot));
+  rows.sort(
+    (a, b) => Number(messages.groups[b] === Group.snapshot) - Number(messages.groups[a] === Group.snapshot),
+  );
   for (const row of rows) {
     const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
       number,

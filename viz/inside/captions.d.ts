@@ -3,14 +3,14 @@ import type { MemberStep } from '../model/member_recording.ts';
 /** The parts of a member. Each file appears twice: in the page cache and on disk. */
 export type PartName = 'api' | 'log' | 'index' | 'batch' | 'cachedWal' | 'cachedDb' | 'wal' | 'db';
 export interface Caption {
-    /** What happened in this step. */
-    readonly title: string;
-    /** Why such a step matters. It holds for any run. */
-    readonly detail: string;
-    /** The parts that the step changes or reads, the most important first. */
-    readonly parts: readonly PartName[];
-    /** Whether the step is routine, so that playback spends little time on it. */
-    readonly isMinor: boolean;
+  /** What happened in this step. */
+  readonly title: string;
+  /** Why such a step matters. It holds for any run. */
+  readonly detail: string;
+  /** The parts that the step changes or reads, the most important first. */
+  readonly parts: readonly PartName[];
+  /** Whether the step is routine, so that playback spends little time on it. */
+  readonly isMinor: boolean;
 }
 /** Formats a size in whole KB, or in bytes if it is smaller than one. */
 export declare function formatBytes(bytes: number): string;

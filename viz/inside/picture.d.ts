@@ -4,14 +4,14 @@ import { type PartName } from './captions.ts';
 export declare function prefersReducedMotion(): boolean;
 /** The picture of a member. It scrolls if it is taller than its box. */
 export declare class MemberPicture {
-    readonly element: HTMLDivElement;
-    /**
-     * Shows a step and brings the first of its `active` parts into view. `before` is the previous step's state,
-     * from which a crash shows what it destroys.
-     */
-    show(step: MemberStep, before: MemberInternals, active: readonly PartName[], isAnimated: boolean): void;
-    private items;
-    private places;
-    private animate;
+  readonly element: HTMLDivElement;
+  /**
+   * Shows a step and brings the first of its `active` parts into view. `before` is the previous step's state,
+   * from which a crash shows what it destroys.
+   */
+  show(step: MemberStep, before: MemberInternals, active: readonly PartName[], isAnimated: boolean): void;
+  private items;
+  private places;
+  private animate;
 }
 //# sourceMappingURL=picture.d.ts.map

@@ -1,12 +1,12 @@
 import { type GoBuild } from '../../../runtimes/go/build.ts';
 /** A version of etcd. */
 export interface EtcdVersion {
-    /** The program for `buildGo`. */
-    readonly program: string;
-    /** The 6 of v3.6.18. */
-    readonly minor: number;
-    /** The 18 of v3.6.18. */
-    readonly patch: number;
+  /** The program for `buildGo`. */
+  readonly program: string;
+  /** The 6 of v3.6.18. */
+  readonly minor: number;
+  /** The 18 of v3.6.18. */
+  readonly patch: number;
 }
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export declare function findVersion(given: string): EtcdVersion;

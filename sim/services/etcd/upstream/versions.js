@@ -8,22 +8,27 @@ const serverModule = 'go.etcd.io/etcd/server/v3';
 const oldestMinor = 5;
 /** Resolves a release, a minor version or the path of a checkout. Throws UsageError. */
 export function findVersion(given) {
-    const name = testedReleases.get(given.replace(/^v/, '')) ?? given;
-    const release = /^v?(\d+\.\d+(?:\.\d+(?:-[\w.]+)?)?)$/.exec(name)?.[1];
-    const [program, number] = release === undefined ? readCheckout(given) : [`${serverModule}@v${release}`, release];
-    const [major, minor = 0, patch] = number.split(/[.-]/, 3).map(Number);
-    if (major !== 3 || minor < oldestMinor || patch === undefined)
-        throw new UsageError(`etcd ${given} is not supported: use ${[...testedReleases.keys()].join(', ')}, or one of their releases, such as ${testedReleases.get('3.6')}.`);
-    return { program, minor, patch };
+  const name = testedReleases.get(given.replace(/^v/, '')) ?? given;
+  const release = /^v?(\d+\.\d+(?:\.\d+(?:-[\w.]+)?)?)$/.exec(name)?.[1];
+  const [program, number] =
+    release === undefined ? readCheckout(given) : [`${serverModule}@v${release}`, release];
+  const [major, minor = 0, patch] = number.split(/[.-]/, 3).map(Number);
+  if (major !== 3 || minor < oldestMinor || patch === undefined)
+    throw new UsageError(
+      `etcd ${given} is not supported: use ${[...testedReleases.keys()].join(', ')}, or one of their releases, such as ${testedReleases.get('3.6')}.`,
+    );
+  return { program, minor, patch };
 }
 function readCheckout(path) {
-    const [program, versionFile] = [resolve(path, 'server'), resolve(path, 'api/version/version.go')];
-    if (!existsSync(join(program, 'main.go')) || !existsSync(versionFile))
-        throw new UsageError(`etcd "${path}" is neither a release, such as ${testedReleases.get('3.6')}, nor a checkout of etcd 3.5 or later, which has server/main.go and api/version/version.go.`);
-    return [program, /^\s*Version\s*=\s*"([^"]+)"/m.exec(readFileSync(versionFile, 'utf8'))?.[1] ?? ''];
+  const [program, versionFile] = [resolve(path, 'server'), resolve(path, 'api/version/version.go')];
+  if (!existsSync(join(program, 'main.go')) || !existsSync(versionFile))
+    throw new UsageError(
+      `etcd "${path}" is neither a release, such as ${testedReleases.get('3.6')}, nor a checkout of etcd 3.5 or later, which has server/main.go and api/version/version.go.`,
+    );
+  return [program, /^\s*Version\s*=\s*"([^"]+)"/m.exec(readFileSync(versionFile, 'utf8'))?.[1] ?? ''];
 }
 /** Builds a version with the user's Go, unless the build is cached. Throws UsageError. */
 export function buildEtcd(given) {
-    return buildGo(findVersion(given).program);
+  return buildGo(findVersion(given).program);
 }
 //# sourceMappingURL=versions.js.map
