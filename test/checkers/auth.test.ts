@@ -134,7 +134,12 @@ it("accepts the permissions that upstream reports for root, and no other role's"
       ],
     ].map(([request, output], i) => {
       const id = base.length + i;
-      const times = { callNs: 2 * id, callSequence: 2 * id, returnNs: 2 * id + 1, returnSequence: 2 * id + 1 };
+      const times = {
+        callNs: 2 * id,
+        callSequence: 2 * id,
+        returnNs: 2 * id + 1,
+        returnSequence: 2 * id + 1,
+      };
       return { id, process: 1, ...times, input: { user, request }, outcome: { status: 'ok', output } };
     });
     return isInOrder([...base, ...(more as unknown as AuthHistory)], { stepsMax }).verdict;

@@ -35,7 +35,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
 
   it('says which checks and faults are not applicable', () => {
     const { verdict, warnings } = runOf('defrag-storm', 1, { etcd: '3.6', durationMs: 2000 });
-    expect(verdict.checks.find(({ id }) => id === 'raft/state-machine-safety')?.status).toBe('not applicable');
+    expect(verdict.checks.find(({ id }) => id === 'raft/state-machine-safety')?.status).toBe(
+      'not applicable',
+    );
     expect(warnings?.map(({ messageId }) => messageId)).toContain('upstream/no-flag');
   });
 
