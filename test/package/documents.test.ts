@@ -22,6 +22,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync }
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { missingBrowser } from '../browser/chromium.ts';
+import { canUseEngine } from '../engines.ts';
 import { hasEtcd } from '../etcd_process.ts';
 import { hasPostgres } from '../fleet/postgres.ts';
 import { hasOracle } from '../oracle.ts';
@@ -189,6 +190,7 @@ function folderFor(path: string): string {
 
 async function runDocument(path: string): Promise<void> {
   if (!hasGo && blocksOf(path).some(({ language }) => language === 'go')) return;
+  if (blocksOf(path).some(({ language }) => language === 'sql') && !canUseEngine('postgres')) return;
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
