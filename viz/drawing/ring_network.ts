@@ -253,10 +253,10 @@ export function drawMessages(frame: RingFrame): void {
   );
   const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
   const labelled = new Set<string>();
-  // A link has room for one label, and a snapshot matters most.
-  rows.sort(
-    (a, b) => Number(messages.groups[b] === Group.snapshot) - Number(messages.groups[a] === Group.snapshot),
-  );
+  // A link has room for one label. Snapshots and reads are rare, so they come first.
+  const rank = (row: number): number =>
+    messages.groups[row] === Group.snapshot || messages.groups[row] === Group.read ? 0 : 1;
+  rows.sort((a, b) => rank(a) - rank(b));
   for (const row of rows) {
     const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
       number,

@@ -176,11 +176,9 @@ export function renderText(text: LessonText, scene: Scene): string {
 /** Describes a step for the stage. `isOpen` tells whether its question is still to be answered. */
 export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOpen: boolean): StageStep {
   const { run, at, shown } = scene;
-  const lanes = [at, shown].map((each) =>
-    Math.max(laneOf(run, each), noteLane(run.trace, run.info.lanes, each)),
-  );
+  const lanes = [at, shown].map((each) => originOf(run, each));
   const texts = [step.text, step.answer].map((text) => renderText(text, scene));
-  const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]].join(' ').match(/\bc\d+\b/g);
+  const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]].join(' ').match(/\bc\d+\b(?!\.\d)/g);
   return {
     title: translated(step.title),
     isOpen,
@@ -189,6 +187,18 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
     clients: [...new Set(named)],
     focus: step.shows ?? lesson.shows,
   };
+}
+
+/** The length of the chain of causes in which `originOf` looks for a client. */
+const causesMax = 4;
+
+/** Returns the lane of the client that an event is on or that has just caused it, or else 0. */
+function originOf({ trace, info }: RunModel, first: number): number {
+  for (let at = first, left = causesMax; at >= 0 && left >= 0; at = trace.causes[at] as number, left--) {
+    const lane = Math.max(trace.lanes[at] as number, noteLane(trace, info.lanes, at));
+    if (info.lanes[lane]?.kind === 'client') return lane;
+  }
+  return 0;
 }
 
 // --- Event finders
