@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkInput } from '../base/input.ts';
+import { Kind } from '../trace/kinds.ts';
 import { type MachineView, viewedMachinesMax, type ViewSample } from '../trace/machine_view.ts';
 import { copyData } from './datagrams.ts';
 import { VirtualMachine } from './machine.ts';
@@ -30,10 +31,15 @@ export class ViewRecorder {
   }
 
   private onEvent(): void {
-    const { scheduler, trace } = this.world;
+    const { scheduler, trace, sizes } = this.world;
     // A fault or a client's script can change a machine that is not the event's target.
     const touched = new Set([scheduler.target]);
-    for (; this.events < trace.length; this.events++) touched.add(trace.lanes[this.events] as number);
+    for (; this.events < trace.length; this.events++) {
+      touched.add(trace.lanes[this.events] as number);
+      // A client's watch may have opened a stream to any machine.
+      if (trace.kinds[this.events] === Kind.watched)
+        for (let machine = 1; machine <= sizes.machines; machine++) touched.add(machine);
+    }
     for (const lane of touched) this.sample(lane);
   }
 

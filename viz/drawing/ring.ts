@@ -88,6 +88,7 @@ export class Ring {
         clients: side.clients.filter((id) => ids.includes(id)),
       })),
       clients: ids,
+      clientGapMin: focus.subjects.includes('watches') ? 30 : 6,
       radiusMax: canvas.isSmall ? 36 : plain === null ? 48 : 56,
     });
 

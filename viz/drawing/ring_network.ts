@@ -204,12 +204,19 @@ function drawStreams(frame: RingFrame): void {
   const { canvas, model } = frame;
   const { palette } = canvas;
   const { watch: color } = colorsOf(palette);
+  const served = frame.machines.flatMap(({ view, state }) => (state === 'down' ? [] : (view.watches ?? [])));
   for (const { lane, view, state } of frame.machines) {
-    for (const { client, revision } of state === 'down' ? [] : (view.watches ?? [])) {
+    for (const { client, revision } of view.watches ?? []) {
       const to = model.clients[client - 1]?.id ?? -1;
       if (!frame.places.has(to) || wallBetween(frame, lane.id, to) !== null) continue;
       const route = new Route(frame, lane.id, to);
       const d = pathOf([route.at(0, 2), route.at(1, -10)]);
+      if (state === 'down') {
+        // The stream is broken. It stays in the picture until the client has another.
+        if (!served.some((each) => each.client === client))
+          canvas.add('trails', { d, stroke: palette.faultText, 'stroke-width': 3, 'stroke-dasharray': '4 8' });
+        continue;
+      }
       canvas.add('trails', { d, stroke: tint(palette, color, 0.7), 'stroke-width': 5 });
       canvas.add('messages', { d: route.head(1, 14), fill: color });
       const text = revision === undefined ? t`watch` : t`revision ${revision}`;

@@ -36,7 +36,8 @@ export const standardTerms = {
     ...'linearizab checker ReadIndex serializab watch stream lease TTL renew revok quota alarm disarm'.split(
       ' ',
     ),
-    ...'WAL revision tombstone compact defragment'.split(' '),
+    ...'revision tombstone compact defragment'.split(' '),
+    'WAL\\b',
     'page cache',
     ...'Sentinel primary transaction rollback ping gossip'.split(' '),
     'steps down',
