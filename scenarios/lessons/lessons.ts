@@ -159,6 +159,20 @@ const introLessons = [
       nemesis.heal();
     },
   ),
+  introScenario(
+    'lesson-log',
+    'Two clients put at once. Then both followers crash, and a put waits until one of them restarts.',
+    [3, 2],
+    function* (nemesis, leader) {
+      const [first = 1, second = 2] = nemesis.followers();
+      yield* putX(nemesis, 1, leader, 1, 0);
+      yield* putX(nemesis, 2, first, 2, 1000);
+      for (const follower of [first, second]) nemesis.crash(follower, 'keep');
+      yield* nemesis.sleep(100);
+      yield* putX(nemesis, 3, leader, 1, 400);
+      nemesis.restart(first);
+    },
+  ),
   // The animation behind the headline of the viewer's start page.
   introScenario(
     'lesson-leaders-die',
@@ -183,7 +197,7 @@ const introLessons = [
 const lessonElection: EtcdScenario = {
   name: 'lesson-election',
   description: 'Three members elect a leader. It crashes, the others elect a new one, and it restarts.',
-  machines: { etcd: etcd({ members: 3 }) },
+  machines: { etcd: etcd({ members: 3, preVote: false }) },
   clients: 1,
   durationMs: 8000,
   links: visibleLinks,
@@ -226,7 +240,7 @@ const lessonSplitVote: EtcdScenario = {
   name: 'lesson-split-vote',
   description:
     'Four members on a network whose latency equals the heartbeat interval. When the leader crashes, two of the others campaign at once.',
-  machines: { etcd: etcd({ members: 4 }) },
+  machines: { etcd: etcd({ members: 4, preVote: false }) },
   clients: 1,
   durationMs: 12_000,
   links: { delayMinNs: 100 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },

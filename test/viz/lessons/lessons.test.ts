@@ -15,6 +15,7 @@ import {
 } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
+import { mvcc, writeAheadLog } from '../../../viz/lessons/storage.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
@@ -25,12 +26,11 @@ import { simulateRuns } from './simulate_runs.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
-const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
+const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
 
 describe('lessons', () => {
-  it('number twenty-two, with unique ids and existing scenarios and bugs', () => {
-    expect(lessons).toHaveLength(22);
-    expect(new Set(lessons.map(({ id }) => id)).size).toBe(22);
+  it('have unique ids and existing scenarios and bugs', () => {
+    expect(new Set(lessons.map(({ id }) => id)).size).toBe(lessons.length);
     for (const { runs } of lessons) {
       for (const { scenario, bugs = [] } of runs) {
         expect(findScenario(scenario), scenario).toBeDefined();
@@ -125,6 +125,23 @@ it('no letter is the right answer to half of the questions', () => {
     expect(letters.filter((each) => each === letter).length).toBeLessThan(letters.length / 2);
 });
 
+it('the length of a choice does not give the answer away', () => {
+  // Choices that depend on the run differ only in a name or a number.
+  const questions = lessons.flatMap(({ steps }) =>
+    steps
+      .map(({ question }) => question)
+      .filter(({ choices }) => choices.every((each) => typeof each === 'string')),
+  );
+  const chance = questions.reduce((sum, { choices }) => sum + 1 / choices.length, 0);
+  const winsOf = (sign: number): number =>
+    questions.filter(({ choices, right }) => {
+      const lengths = choices.map((choice) => sign * translated(choice as string).length);
+      return lengths.every((length, at) => at === right || length < (lengths[right] ?? 0));
+    }).length;
+  const wins = (): number[] => [winsOf(1), winsOf(-1)];
+  for (const count of [...wins(), ...inChinese(wins)]) expect.soft(count).toBeLessThan(1.25 * chance);
+});
+
 describe('the lessons from zero', () => {
   /** Returns all text in reading order, including the stage's headlines. */
   const read = (): string =>
@@ -153,12 +170,4 @@ describe('the lessons from zero', () => {
       expect(text).not.toContain('etcd');
     },
   );
-
-  it('do not give the answer away by its length', () => {
-    const questions = fromZero.flatMap(({ steps }) => steps.map(({ question }) => question));
-    const longest = questions.filter(({ choices, right }) =>
-      choices.every((choice, at) => at === right || choice.length < (choices[right]?.length ?? 0)),
-    );
-    expect(longest.length).toBeLessThanOrEqual(questions.length / 3);
-  });
 });
