@@ -46,7 +46,8 @@ describe.runIf(canUseEngine('postgres') && canUseEngine('valkey'))('PostgreSQL a
   it('neither fail nor use more and more memory in 200 seeds', () => {
     const runs = measure(Array.from({ length: 200 }, (_, index) => index + 1));
     expect(runs.flatMap(({ failures }) => failures)).toEqual([]);
-    const growth = (field: 'rss' | 'heapUsed'): number => Number(runs[199]?.[field]) - Number(runs[99]?.[field]);
+    const growth = (field: 'rss' | 'heapUsed'): number =>
+      Number(runs[199]?.[field]) - Number(runs[99]?.[field]);
     // One leaked instance for each run would add gigabytes.
     expect(growth('rss')).toBeLessThan(100 * mebibyte);
     expect(growth('heapUsed')).toBeLessThan(10 * mebibyte);
@@ -64,7 +65,8 @@ describe.runIf(canUseEngine('postgres') && canUseEngine('valkey'))('PostgreSQL a
       nemesis: { faults: [] },
       durationMs: 1000,
       check({ services }) {
-        for (const sql of statements) expect(() => services.db.query(sql)).toThrow('stack depth limit exceeded');
+        for (const sql of statements)
+          expect(() => services.db.query(sql)).toThrow('stack depth limit exceeded');
       },
     });
     expect(violations).toEqual([]);
