@@ -47,7 +47,9 @@ const radiusMin = 7;
 export function layOut(area: Box, cast: Cast): RingLayout {
   const { sides, clients, clientHeight } = cast;
   const clientsHeight =
-    clients.length === 0 ? 0 : clientHeight + Math.min(44, Math.max(cast.clientGapMin, area.height * 0.2 - 44));
+    clients.length === 0
+      ? 0
+      : clientHeight + Math.min(44, Math.max(cast.clientGapMin, area.height * 0.2 - 44));
   const isDivided = clients.every((client) => sides.some((side) => side.clients.includes(client)));
   const columns = columnsOf({ ...area, height: area.height - (isDivided ? 0 : clientHeight + 4) }, sides);
   const rings = columns.map((column) => ({ ...column, height: area.height - clientsHeight }));

@@ -214,7 +214,12 @@ function drawStreams(frame: RingFrame): void {
       if (state === 'down') {
         // The stream is broken. It stays in the picture until the client has another.
         if (!served.some((each) => each.client === client))
-          canvas.add('trails', { d, stroke: palette.faultText, 'stroke-width': 3, 'stroke-dasharray': '4 8' });
+          canvas.add('trails', {
+            d,
+            stroke: palette.faultText,
+            'stroke-width': 3,
+            'stroke-dasharray': '4 8',
+          });
         continue;
       }
       canvas.add('trails', { d, stroke: tint(palette, color, 0.7), 'stroke-width': 5 });

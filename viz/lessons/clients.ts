@@ -86,7 +86,10 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      terms: ['A *checker* is a program that searches a run for a broken guarantee.', 'A *revision* numbers the changes: each write gets the next number.'],
+      terms: [
+        'A *checker* is a program that searches a run for a broken guarantee.',
+        'A *revision* numbers the changes: each write gets the next number.',
+      ],
       text: ({ run }) => t`The checker reports: ${translatedMessage(violationOf(run))}.`,
       question: {
         prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',

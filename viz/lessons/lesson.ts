@@ -178,7 +178,9 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
   const { run, at, shown } = scene;
   const lanes = [at, shown].map((each) => originOf(run, each));
   const texts = [step.text, step.answer].map((text) => renderText(text, scene));
-  const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]].join(' ').match(/\bc\d+\b(?!\.\d)/g);
+  const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]]
+    .join(' ')
+    .match(/\bc\d+\b(?!\.\d)/g);
   return {
     title: translated(step.title),
     isOpen,
