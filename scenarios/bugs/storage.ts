@@ -163,7 +163,7 @@ const txnReadsSkipped: InjectedBug = {
   id: 'txn-reads-skipped',
   code: 'B5',
   source: 'etcd #18667',
-  versions: 'etcd 3.4 and 3.5 before 3.5.17',
+  versions: 'etcd 3.4 to 3.6',
   title: 'A txn that fails for the client succeeds on other members',
   cause:
     'Every member applies a txn (transaction), but only the member that received it from the client needs the response. With this bug, the other members skip the txn’s reads to save work. But a read at a compacted revision must fail the whole txn. The member that received the txn therefore rejects it, while the other members execute its puts.',

@@ -23,13 +23,14 @@ export const upstreamUpgrade: EtcdScenario = {
     'Under load, upstream etcd is upgraded one member at a time from 3.5 to 3.6, and then to 3.7. Some members lose power during their first start on the new version.',
   machines: { etcd: etcd({ members: 3, version: '3.5', upgrades, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 4,
-  durationMs: 45_000,
+  durationMs: 40_000,
   workload: roles(
     [
       { clients: 1, workload: compactor({ intervalMs: 1000 }) },
       { clients: 1, workload: watchReaders(etcdTrafficRange) },
     ],
-    etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80 }),
+    // Arbitrary requests would find etcd #18667 and #22209, which have nothing to do with the upgrade.
+    etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 0 }),
   ),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();

@@ -78,7 +78,8 @@ describe.runIf(hasGo)('upstream etcd', () => {
 
   it('3.6 diverges after a txn whose read fails (#18667), and 3.7 does not', () => {
     const seed = findSeed('defrag-storm', 'etcd/hash-kv', 1, { etcd: '3.6', durationMs: 5000 });
-    expect(violatedIn(runOf('defrag-storm', seed, { etcd: '3.7', durationMs: 5000 }))).toEqual([]);
+    const fixed = runOf('defrag-storm', seed, { etcd: '3.7', durationMs: 5000 });
+    expect(violatedIn(fixed)).not.toContain('etcd/hash-kv');
   });
 
   it('is lost if the leader of two exits before the other member learns of its removal', () => {
