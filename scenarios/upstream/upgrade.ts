@@ -29,8 +29,8 @@ export const upstreamUpgrade: EtcdScenario = {
       { clients: 1, workload: compactor({ intervalMs: 1000 }) },
       { clients: 1, workload: watchReaders(etcdTrafficRange) },
     ],
-    // Arbitrary requests would find etcd #18667 and #22209, which have nothing to do with the upgrade.
-    etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 0 }),
+    // Arbitrary requests and keys-only ranges would find etcd #18667 and #22209, whatever the upgrade does.
+    etcdTraffic({ mix: { ...etcdMixes.EtcdPutDeleteLease, listKeysOnly: 0 }, pauseMeanMs: 80, anyCallsPer100: 0 }),
   ),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();

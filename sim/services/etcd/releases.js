@@ -1,7 +1,0 @@
-/** The release of upstream etcd that each minor version stands for. detcd is tested with these. */
-export const testedReleases = new Map([
-  ['3.5', 'v3.5.37'],
-  ['3.6', 'v3.6.18'],
-  ['3.7', 'v3.7.5'],
-]);
-//# sourceMappingURL=releases.js.map
