@@ -30,7 +30,11 @@ export const upstreamUpgrade: EtcdScenario = {
       { clients: 1, workload: watchReaders(etcdTrafficRange) },
     ],
     // Arbitrary requests and keys-only ranges would find etcd #18667 and #22209, whatever the upgrade does.
-    etcdTraffic({ mix: { ...etcdMixes.EtcdPutDeleteLease, listKeysOnly: 0 }, pauseMeanMs: 80, anyCallsPer100: 0 }),
+    etcdTraffic({
+      mix: { ...etcdMixes.EtcdPutDeleteLease, listKeysOnly: 0 },
+      pauseMeanMs: 80,
+      anyCallsPer100: 0,
+    }),
   ),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
