@@ -129,6 +129,7 @@ export class Ring {
   }
 
   private clientsFor(room: number): readonly Lane[] {
+    if (this.view.focus?.hidesClients === true) return [];
     const { clients } = this.model;
     const wanted = (this.view.clients ?? []).slice(0, room);
     const isChosen = ({ name }: Lane): boolean => wanted.includes(name);

@@ -48,6 +48,8 @@ export interface StageFocus {
   readonly subjects: readonly Subject[];
   /** The keys whose values to draw. Default: the first ones. */
   readonly keys?: readonly string[];
+  /** Whether to leave out the clients and their messages (default false). */
+  readonly hidesClients?: boolean;
 }
 
 /** A machine at the instant that is drawn. */

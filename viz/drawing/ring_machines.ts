@@ -124,7 +124,7 @@ function drawTimer(
 
 /** Draws one pip for each voter: filled if it voted for the machine, and red if it voted against. */
 function drawVotes(
-  { canvas, machines, plain, radius }: RingFrame,
+  { canvas, machines, plain, radius, places }: RingFrame,
   machine: MachineState,
   centre: Point,
 ): void {
@@ -133,13 +133,20 @@ function drawVotes(
   const { palette } = canvas;
   const { granted, rejected = 0, isPreVote = false } = votes;
   const { vote } = colorsOf(palette);
-  const text = plain === 'glance' ? '' : isPreVote ? t`${granted} pre-votes` : t`${granted} votes`;
+  const count = isPreVote ? t`${granted} pre-votes` : t`${granted} votes`;
   const [size, pitch, pips] = [
     Math.max(11, canvas.font - 2),
     canvas.isSmall ? 9 : 12,
     Math.min(voters, detailedMax),
   ];
-  const width = pips * pitch + (text === '' ? 10 : 15 + textWidth(text, size, 600));
+  const fullWidth = pips * pitch + 15 + textWidth(count, size, 600);
+  // Next to another candidate there may be room only for the pips.
+  const isTight = machines.some(({ lane, view }) => {
+    const other = places.get(lane.id) as Point;
+    const isLevel = lane !== machine.lane && view.votes !== undefined && Math.abs(other.y - centre.y) < size + 8;
+    return isLevel && Math.abs(other.x - centre.x) < fullWidth + 24;
+  });
+  const [text, width] = plain === 'glance' || isTight ? ['', pips * pitch + 10] : [count, fullWidth];
   const x = Math.max(width / 2 + 1, Math.min(canvas.width - width / 2 - 1, centre.x));
   const box = boxAround({ x, y: centre.y - radius - 4 }, width, size + 6);
   const y = box.y + box.height / 2;

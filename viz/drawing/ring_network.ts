@@ -17,6 +17,7 @@ import {
   visibleEndNs,
 } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
+import type { Blockage } from '../model/sides.ts';
 import { t, translated } from '../model/text.ts';
 import { boxAround, type Point, tint } from './ring_canvas.ts';
 import { latestOperation, shortCall, shortResponse } from './ring_clients.ts';
@@ -119,16 +120,18 @@ export function drawWalls({ canvas, columns }: RingFrame, opacity: number): void
 export function drawLinks(frame: RingFrame): void {
   const { machines } = frame;
   if (machines.length > detailedMax) return;
+  const explained = new Set<Blockage>();
   machines.forEach(({ lane: { id: one } }, at) => {
     for (const { lane } of machines.slice(at + 1))
-      if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id);
+      if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id, explained);
   });
   if (frame.focus.subjects.includes('watches')) drawStreams(frame);
   if (frame.focus.subjects.includes('suspicions')) drawSuspicions(frame);
   for (const { id } of frame.clients) drawConnection(frame, id);
 }
 
-function drawLink(frame: RingFrame, one: number, two: number): void {
+/** Draws one link. Each kind of blockage gets a label only once, and is then added to `explained`. */
+function drawLink(frame: RingFrame, one: number, two: number, explained: Set<Blockage>): void {
   const { canvas, model, atNs, places, network, plain } = frame;
   const { palette } = canvas;
   const [a, b] = [places.get(one), places.get(two)] as [Point, Point];
@@ -160,7 +163,8 @@ function drawLink(frame: RingFrame, one: number, two: number): void {
     const route = new Route(frame, from, to);
     const d = pathOf([route.at(blockedShare, 2, -3), route.at(blockedShare, 2, 15)]);
     canvas.add('walls', { d, stroke: palette.faultText, 'stroke-width': 4 });
-    if (from === two && network.blockage(to, from) === blockage) continue;
+    if (explained.has(blockage)) continue;
+    explained.add(blockage);
     const text = { dropped: t`blocked`, held: t`held back`, filtered: t`partly blocked` }[blockage];
     label(text, new Route(frame, from, to, 10), palette.faultText, palette.faultText);
   }

@@ -169,7 +169,7 @@ export const splitVote: Lesson = {
   id: 'split-vote',
   title: 'The votes are split',
   summary: 'Why a term can end without a leader, and why that does not repeat forever.',
-  shows: { subjects: [] },
+  shows: { subjects: [], hidesClients: true },
   runs: [{ name: 'split vote', scenario: 'lesson-split-vote', seed: '5' }],
   steps: [
     {

@@ -362,7 +362,7 @@ export const figure8: Lesson = {
   title: 'Figure 8',
   summary:
     'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
-  shows: { subjects: ['terms'] },
+  shows: { subjects: ['terms'], hidesClients: true },
   runs: [
     {
       name: 'with the bug',
