@@ -49,7 +49,8 @@ function stringsIn(value: unknown): string[] {
 export function shortResponse(operation: Operation, plain: BeginnerLevel | null): string {
   const { status, result, response } = operation;
   if (plain !== null || isSuccessfulGet(operation)) return translated(plainResponse(operation));
-  if (status !== Status.ok && (!result.includes(': ') || result.includes('no response'))) return t`no response`;
+  if (status !== Status.ok && (!result.includes(': ') || result.includes('no response')))
+    return t`no response`;
   // etcd rejects requests in these words until its first leader has set the cluster's version.
   if (result.endsWith('not capable')) return t`not ready`;
   // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".

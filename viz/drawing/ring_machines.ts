@@ -143,7 +143,8 @@ function drawVotes(
   // Next to another candidate there may be room only for the pips.
   const isTight = machines.some(({ lane, view }) => {
     const other = places.get(lane.id) as Point;
-    const isLevel = lane !== machine.lane && view.votes !== undefined && Math.abs(other.y - centre.y) < size + 8;
+    const isLevel =
+      lane !== machine.lane && view.votes !== undefined && Math.abs(other.y - centre.y) < size + 8;
     return isLevel && Math.abs(other.x - centre.x) < fullWidth + 24;
   });
   const [text, width] = plain === 'glance' || isTight ? ['', pips * pitch + 10] : [count, fullWidth];
