@@ -17,6 +17,7 @@ import {
   visibleEndNs,
 } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
+import type { Blockage } from '../model/sides.ts';
 import { t, translated } from '../model/text.ts';
 import { boxAround, type Point, tint } from './ring_canvas.ts';
 import { latestOperation, shortCall, shortResponse } from './ring_clients.ts';
@@ -119,16 +120,18 @@ export function drawWalls({ canvas, columns }: RingFrame, opacity: number): void
 export function drawLinks(frame: RingFrame): void {
   const { machines } = frame;
   if (machines.length > detailedMax) return;
+  const explained = new Set<Blockage>();
   machines.forEach(({ lane: { id: one } }, at) => {
     for (const { lane } of machines.slice(at + 1))
-      if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id);
+      if (sideOf(frame, one) === sideOf(frame, lane.id)) drawLink(frame, one, lane.id, explained);
   });
   if (frame.focus.subjects.includes('watches')) drawStreams(frame);
   if (frame.focus.subjects.includes('suspicions')) drawSuspicions(frame);
   for (const { id } of frame.clients) drawConnection(frame, id);
 }
 
-function drawLink(frame: RingFrame, one: number, two: number): void {
+/** Draws one link. Each kind of blockage gets a label only once, and is then added to `explained`. */
+function drawLink(frame: RingFrame, one: number, two: number, explained: Set<Blockage>): void {
   const { canvas, model, atNs, places, network, plain } = frame;
   const { palette } = canvas;
   const [a, b] = [places.get(one), places.get(two)] as [Point, Point];
@@ -160,7 +163,8 @@ function drawLink(frame: RingFrame, one: number, two: number): void {
     const route = new Route(frame, from, to);
     const d = pathOf([route.at(blockedShare, 2, -3), route.at(blockedShare, 2, 15)]);
     canvas.add('walls', { d, stroke: palette.faultText, 'stroke-width': 4 });
-    if (from === two && network.blockage(to, from) === blockage) continue;
+    if (explained.has(blockage)) continue;
+    explained.add(blockage);
     const text = { dropped: t`blocked`, held: t`held back`, filtered: t`partly blocked` }[blockage];
     label(text, new Route(frame, from, to, 10), palette.faultText, palette.faultText);
   }
@@ -204,12 +208,24 @@ function drawStreams(frame: RingFrame): void {
   const { canvas, model } = frame;
   const { palette } = canvas;
   const { watch: color } = colorsOf(palette);
+  const served = frame.machines.flatMap(({ view, state }) => (state === 'down' ? [] : (view.watches ?? [])));
   for (const { lane, view, state } of frame.machines) {
-    for (const { client, revision } of state === 'down' ? [] : (view.watches ?? [])) {
+    for (const { client, revision } of view.watches ?? []) {
       const to = model.clients[client - 1]?.id ?? -1;
       if (!frame.places.has(to) || wallBetween(frame, lane.id, to) !== null) continue;
       const route = new Route(frame, lane.id, to);
       const d = pathOf([route.at(0, 2), route.at(1, -10)]);
+      if (state === 'down') {
+        // The stream is broken. It stays in the picture until the client has another.
+        if (!served.some((each) => each.client === client))
+          canvas.add('trails', {
+            d,
+            stroke: palette.faultText,
+            'stroke-width': 3,
+            'stroke-dasharray': '4 8',
+          });
+        continue;
+      }
       canvas.add('trails', { d, stroke: tint(palette, color, 0.7), 'stroke-width': 5 });
       canvas.add('messages', { d: route.head(1, 14), fill: color });
       const text = revision === undefined ? t`watch` : t`revision ${revision}`;
@@ -253,10 +269,10 @@ export function drawMessages(frame: RingFrame): void {
   );
   const isCalm = rows.filter((row) => messages.groups[row] !== Group.heartbeat).length <= labelledMax;
   const labelled = new Set<string>();
-  // A link has room for one label, and a snapshot matters most.
-  rows.sort(
-    (a, b) => Number(messages.groups[b] === Group.snapshot) - Number(messages.groups[a] === Group.snapshot),
-  );
+  // A link has room for one label. Snapshots and reads are rare, so they come first.
+  const rank = (row: number): number =>
+    messages.groups[row] === Group.snapshot || messages.groups[row] === Group.read ? 0 : 1;
+  rows.sort((a, b) => rank(a) - rank(b));
   for (const row of rows) {
     const [from, to, sentNs] = [messages.from[row], messages.to[row], messages.sentNs[row]] as [
       number,
