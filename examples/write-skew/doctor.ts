@@ -13,7 +13,10 @@ async function leave(shift: number): Promise<void> {
     await client.query(`begin isolation level ${process.env.ISOLATION}`);
     const { rows } = await client.query('select count(*) from rota where shift = $1 and on_call', [shift]);
     if (rows[0].count > 1)
-      await client.query('update rota set on_call = false where shift = $1 and doctor = $2', [shift, hostname()]);
+      await client.query('update rota set on_call = false where shift = $1 and doctor = $2', [
+        shift,
+        hostname(),
+      ]);
     await client.query('commit');
     client.release();
   } catch (error) {

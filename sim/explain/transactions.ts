@@ -86,7 +86,9 @@ export class Transactions {
     const behind = evidence.flatMap((action) => this.behind(action) ?? []);
     // A program that never learns whether its commit succeeded often handles that wrongly.
     const inDoubt = writers.filter(({ statements }) => statements.at(-1)?.sql.result === undefined);
-    const [found = []] = [race, mentioning, inDoubt, behind, writers.slice(-1)].filter(({ length }) => length > 0);
+    const [found = []] = [race, mentioning, inDoubt, behind, writers.slice(-1)].filter(
+      ({ length }) => length > 0,
+    );
     const suspects = [...new Set(found)].slice(0, suspectsMax);
     const isRace = suspects.some((a) => suspects.some((b) => overlap(a, b) && writesAny(a, b.tables)));
     const rivals = suspects.flatMap((each) => [

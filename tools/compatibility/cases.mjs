@@ -44,7 +44,9 @@ const sqlClient = (packages, does, program, setup = []) => ({
   machines: () => ({ db: postgres({ user: 'shop', password: 'secret', database: 'shop', setup }) }),
   env: database,
 });
-const knexMigrations = node(fileURLToPath(new URL('programs/knex/migrate.cjs', import.meta.url)), { env: database });
+const knexMigrations = node(fileURLToPath(new URL('programs/knex/migrate.cjs', import.meta.url)), {
+  env: database,
+});
 const fullStack = (packages, directory, build, server) => ({
   packages,
   does: 'the production server renders a page',

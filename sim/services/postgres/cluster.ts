@@ -18,7 +18,13 @@ import type { SpawnedProcess } from '../../run/process_machine.ts';
 import type { ServiceContext } from '../../run/service.ts';
 import { SqlSession } from '../../run/sql.ts';
 import type { World } from '../../run/world.ts';
-import { type Command, FileImage, loadEngine, type PosixProcess, PosixRuntime } from '../../runtimes/posix/posix.ts';
+import {
+  type Command,
+  FileImage,
+  loadEngine,
+  type PosixProcess,
+  PosixRuntime,
+} from '../../runtimes/posix/posix.ts';
 import type { Property } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { postgresPort } from './protocol.ts';
@@ -135,7 +141,9 @@ export class Cluster {
     if (!haveRecovered()) world.run(world.scheduler.nowNs + recoveryNsMax, haveRecovered);
     for (const { spawned } of servers.filter((server) => !acceptsConnections(server))) {
       const machine = world.nameOf(spawned.number);
-      const lines = world.logs.lines.filter((line) => line.machine === machine && line.atNs >= world.healedNs);
+      const lines = world.logs.lines.filter(
+        (line) => line.machine === machine && line.atNs >= world.healedNs,
+      );
       const reasons = failureIn(lines.map(({ text }) => text.replace(/^postgres\[\d+\]: /, '')));
       world.report(recovers, msg('postgres/no-recovery', '{machine} does not recover', { machine }), {
         details: reasons.split('\n').map(verbatim),
@@ -192,7 +200,8 @@ export class Cluster {
     server.state = 'starting';
     server.sessions.clear();
     removeLockFile(host, server.dataDirectory);
-    if (server !== this.primary) host.files.install(`${server.dataDirectory}/standby.signal`, new Uint8Array());
+    if (server !== this.primary)
+      host.files.install(`${server.dataDirectory}/standby.signal`, new Uint8Array());
     return serverCommand(host.files, this.options, this.configurationOf(server));
   }
 
@@ -243,10 +252,15 @@ export class Cluster {
       server.sessions.get(pid)?.waitsFor(host.machine, lock, known);
     } else if (ready !== null) this.onReady(host, server, ready[1] !== undefined);
     else if (stoppingLine.test(line)) server.state = 'starting';
-    else if (server.state === 'ready' && /^LOG: +started streaming WAL/.test(line)) server.state = 'streaming';
+    else if (server.state === 'ready' && /^LOG: +started streaming WAL/.test(line))
+      server.state = 'streaming';
     // The prefix keeps the server's lines apart from the topics of the user's programs.
     host.log(`postgres[${pid}]: ${text}`, {
-      level: /^(?:ERROR|FATAL|PANIC):/.test(text) ? 'error' : text.startsWith('WARNING:') ? 'warning' : 'info',
+      level: /^(?:ERROR|FATAL|PANIC):/.test(text)
+        ? 'error'
+        : text.startsWith('WARNING:')
+          ? 'warning'
+          : 'info',
     });
   }
 
@@ -256,14 +270,17 @@ export class Cluster {
     const [epoch, leader] = [this.failovers + 1, this.primary.spawned.number];
     host.setStatus({ role: isReadOnly ? 'follower' : 'leader', epoch, leader });
     // A crash may have interrupted its promotion.
-    if (isReadOnly) host.post(() => (server === this.primary ? this.requestPromotion(server) : this.reload(server)));
+    if (isReadOnly)
+      host.post(() => (server === this.primary ? this.requestPromotion(server) : this.reload(server)));
   }
 }
 
 /** Returns the base backup in another directory. */
 function movedTo(image: FileImage, directory: string): FileImage {
   if (directory === firstDataDirectory) return image;
-  return new FileImage([...image.entries].map(([path, entry]) => [path.replace(firstDataDirectory, directory), entry]));
+  return new FileImage(
+    [...image.entries].map(([path, entry]) => [path.replace(firstDataDirectory, directory), entry]),
+  );
 }
 
 /** A power loss can leave the file empty, and Postgres then waits for an operator to remove it. */

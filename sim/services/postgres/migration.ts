@@ -105,7 +105,9 @@ function runToExit(run: Run, name: string, machine: string): Migrated {
       code === undefined
         ? `has not exited after ${durationSeconds} s of virtual time. Close its connections when it is done`
         : `exited with code ${code}`;
-    throw new UsageError([`machines.${name}: the \`setup\` program ${problem}.`, ...reasonsOf(run, machine)].join('\n'));
+    throw new UsageError(
+      [`machines.${name}: the \`setup\` program ${problem}.`, ...reasonsOf(run, machine)].join('\n'),
+    );
   }
   const { spawned } = primary;
   spawned.machine.terminate(-1);
@@ -114,16 +116,26 @@ function runToExit(run: Run, name: string, machine: string): Migrated {
   const hash = createHash('sha256');
   for (const path of image.entries.keys()) hash.update(path).update(image.read(path));
   const paths = run.disks.flatMap(realPathsUsedOn);
-  return { image, hash: hash.digest('hex'), inputs: new Map(paths.map((path) => [path, fingerprintOf(path)])) };
+  return {
+    image,
+    hash: hash.digest('hex'),
+    inputs: new Map(paths.map((path) => [path, fingerprintOf(path)])),
+  };
 }
 
 /** Returns the program's uncaught error with its line, or else its last output. */
 function reasonsOf({ world }: Run, machine: string): string[] {
   const errors = world.violations.flatMap(({ location, message, fields }) =>
-    'text' in fields ? `${location === undefined ? '' : `${location.file}:${location.line}: `}${message}` : [],
+    'text' in fields
+      ? `${location === undefined ? '' : `${location.file}:${location.line}: `}${message}`
+      : [],
   );
-  const lines = world.logs.lines.filter((line) => line.machine === machine).flatMap(({ text }) => text.split('\n'));
-  const serverError = world.logs.lines.findLast(({ text }) => /^postgres\[\d+\]: (?:ERROR|FATAL):/.test(text));
+  const lines = world.logs.lines
+    .filter((line) => line.machine === machine)
+    .flatMap(({ text }) => text.split('\n'));
+  const serverError = world.logs.lines.findLast(({ text }) =>
+    /^postgres\[\d+\]: (?:ERROR|FATAL):/.test(text),
+  );
   return [
     ...(errors.length > 0 ? errors : lines.filter((line) => !/^\s+at /.test(line)).slice(-linesShown)),
     ...(serverError === undefined ? [] : [serverError.text]),

@@ -37,7 +37,12 @@ export interface PostgresState {
    * other values are strings. Throws UsageError for an invalid statement. Outside `check`, each call after a
    * commit starts a copy of the server, which is slow.
    */
-  query<Row = SqlRow>(this: void, sql: string, parameters?: readonly SqlParameter[], options?: QueryOptions): Row[];
+  query<Row = SqlRow>(
+    this: void,
+    sql: string,
+    parameters?: readonly SqlParameter[],
+    options?: QueryOptions,
+  ): Row[];
 }
 
 /** The sessions on one server, by database. */
@@ -121,7 +126,10 @@ export class Queries {
 
   private targetOf(server: Server, kind: 'live' | 'copy'): Target {
     const known = this.targets.get(server);
-    if (known !== undefined && (known.copy === null ? kind === 'live' : kind === 'copy' && this.isCurrent(known)))
+    if (
+      known !== undefined &&
+      (known.copy === null ? kind === 'live' : kind === 'copy' && this.isCurrent(known))
+    )
       return known;
     known?.copy?.close();
     this.targets.delete(server);
@@ -136,7 +144,8 @@ export class Queries {
     const { kinds, lanes, length } = this.cluster.world.trace;
     for (; target.checkedEvents < length; target.checkedEvents++) {
       const event = target.checkedEvents;
-      if (lanes[event] === target.server.spawned.number && fileChanges.has(kinds[event] as number)) return false;
+      if (lanes[event] === target.server.spawned.number && fileChanges.has(kinds[event] as number))
+        return false;
     }
     return true;
   }

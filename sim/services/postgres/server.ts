@@ -130,6 +130,8 @@ export function serverCommand(files: FileSystem, options: ServerOptions, start: 
 
 /** Returns the lines of a server's output that say why it failed. */
 export function failureIn(lines: readonly string[]): string {
-  const errors = lines.filter((line) => /\b(?:FATAL|PANIC|error): |invalid value|unrecognized conf/.test(line));
+  const errors = lines.filter((line) =>
+    /\b(?:FATAL|PANIC|error): |invalid value|unrecognized conf/.test(line),
+  );
   return [...new Set(errors.length > 0 ? errors : lines)].slice(-3).join('\n');
 }

@@ -44,7 +44,11 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     const key = [...before, JSON.stringify(content)];
     return { key, load: () => cachedImage(engine, key, create) };
   };
-  const withClient = (image: FileImage, account: Record<string, string>, work: (client: Client) => void): FileImage => {
+  const withClient = (
+    image: FileImage,
+    account: Record<string, string>,
+    work: (client: Client) => void,
+  ): FileImage => {
     const server = new PrivateServer({ image }, options);
     try {
       const client = server.connect({ ...account, ...unlimited });
@@ -60,14 +64,19 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     const first = next(empty.key, options, () =>
       withClient(empty.load(), { user: 'postgres' }, (client) => createAccount(client, options)),
     );
-    return steps.reduce((before, step, at) => {
-      if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
-      const scripts = typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
-      const texts = scripts.map(({ text }) => text);
-      return next(before.key, texts, () =>
-        withClient(before.load(), { user, database }, (client) => scripts.forEach((each) => runScript(client, each))),
-      );
-    }, first).load();
+    return steps
+      .reduce((before, step, at) => {
+        if (typeof step !== 'string' && 'create' in step) return migrate(name, options, before, step);
+        const scripts =
+          typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
+        const texts = scripts.map(({ text }) => text);
+        return next(before.key, texts, () =>
+          withClient(before.load(), { user, database }, (client) =>
+            scripts.forEach((each) => runScript(client, each)),
+          ),
+        );
+      }, first)
+      .load();
   } catch (error) {
     if (!(error instanceof StartError || error instanceof StatementError)) throw error;
     throw new UsageError(`machines.${name}: Postgres cannot be set up with these options: ${error.message}`);
@@ -78,20 +87,20 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
 export const unlimited = { statement_timeout: '0', transaction_timeout: '0', client_encoding: 'UTF8' };
 
 const initdbArguments = [
-    `--pgdata=${firstDataDirectory}`,
-    '--username=postgres',
-    '--auth=trust',
-    '--encoding=UTF8',
-    // Unlike the C library's locales, this one knows the case of all letters and is the same everywhere.
-    '--locale=C.UTF-8',
-    '--locale-provider=builtin',
-    // The first write to a file copies it from the image.
-    '--wal-segsize=1',
-    '--no-sync',
-    // Without these, initdb starts a server for each guess.
-    '--set=shared_buffers=8MB',
-    '--set=dynamic_shared_memory_type=sysv',
-  ];
+  `--pgdata=${firstDataDirectory}`,
+  '--username=postgres',
+  '--auth=trust',
+  '--encoding=UTF8',
+  // Unlike the C library's locales, this one knows the case of all letters and is the same everywhere.
+  '--locale=C.UTF-8',
+  '--locale-provider=builtin',
+  // The first write to a file copies it from the image.
+  '--wal-segsize=1',
+  '--no-sync',
+  // Without these, initdb starts a server for each guess.
+  '--set=shared_buffers=8MB',
+  '--set=dynamic_shared_memory_type=sysv',
+];
 
 function initdb(): FileImage {
   const sandbox = new Sandbox({ engine: loadEngine('postgres') });
@@ -108,8 +117,10 @@ function initdb(): FileImage {
 /** initdb takes many seconds, so all services share its result, in which the superuser is `postgres`. */
 function createAccount(client: Client, { user, password, database }: ServerOptions): void {
   if (user !== 'postgres') client.execute(`create role ${quoteName(user)} superuser login`);
-  if (password !== undefined) client.execute(`alter role ${quoteName(user)} password ${quoteLiteral(password)}`);
-  if (database !== 'postgres') client.execute(`create database ${quoteName(database)} owner ${quoteName(user)} strategy file_copy`);
+  if (password !== undefined)
+    client.execute(`alter role ${quoteName(user)} password ${quoteLiteral(password)}`);
+  if (database !== 'postgres')
+    client.execute(`create database ${quoteName(database)} owner ${quoteName(user)} strategy file_copy`);
 }
 
 /** Returns a file, or the `.sql` files below a directory in the order of their paths. */
@@ -120,7 +131,8 @@ function readScripts(path: string): Script[] {
         .sort(compareNumbered)
         .map((each) => join(path, each))
     : [path];
-  if (paths.length === 0) throw new UsageError(`postgres(): \`setup\` names ${path}, which has no .sql file.`);
+  if (paths.length === 0)
+    throw new UsageError(`postgres(): \`setup\` names ${path}, which has no .sql file.`);
   return paths.map((each) => ({
     name: relative('.', each),
     text: readFileSync(each, 'utf8').replace(/^\uFEFF/, ''),
@@ -148,7 +160,8 @@ function runScript(client: Client, { name, text }: Script): void {
       throw new UsageError(`${name}:${lineOf(statement, error)}: ${error.message}`);
     }
   }
-  if (client.isInTransaction) throw new UsageError(`${name}: a transaction is still open at its end: add COMMIT.`);
+  if (client.isInTransaction)
+    throw new UsageError(`${name}: a transaction is still open at its end: add COMMIT.`);
 }
 
 /** The server counts characters, and reports no position for an error that arises during execution. */

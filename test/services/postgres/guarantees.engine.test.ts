@@ -92,7 +92,9 @@ describe.runIf(canUseEngine('postgres'))('Postgres', () => {
       2000,
     );
     expect(messagesOf(scenario, '1')).toEqual([lostCommit]);
-    const kinds = shrink({ scenario, seed: '1' }, { attempts: 15 }).file.info.faultSchedule.map(({ kind }) => kind);
+    const kinds = shrink({ scenario, seed: '1' }, { attempts: 15 }).file.info.faultSchedule.map(
+      ({ kind }) => kind,
+    );
     expect(kinds).toContain('promote');
     expect(kinds).not.toContain('replicaLag');
   });
@@ -115,7 +117,10 @@ describe.runIf(canUseEngine('postgres'))('Postgres', () => {
       check({ services: { db }, logs }) {
         const late = logs('acknowledged').find(({ atMs }) => atMs > 5000)?.['id'] as string;
         const sql = 'select pg_is_in_recovery() as is_replica from rows where id = $1';
-        seen.push(db.primary, ...['db-1', 'db-2', 'db-3'].flatMap((machine) => db.query(sql, [late], { machine })));
+        seen.push(
+          db.primary,
+          ...['db-1', 'db-2', 'db-3'].flatMap((machine) => db.query(sql, [late], { machine })),
+        );
       },
     });
     expect(messagesOf(scenario, '1')).toEqual([]);
@@ -149,7 +154,9 @@ describe.runIf(canUseEngine('postgres'))('Postgres', () => {
         });
         const { anomalies, holds } = checkIsolation(calls(history), virtualTime);
         for (const { name } of anomalies) found.add(name);
-        const isBroken = anomalies.some(({ breaks }) => breaks.some((level) => levels[provided].includes(level)));
+        const isBroken = anomalies.some(({ breaks }) =>
+          breaks.some((level) => levels[provided].includes(level)),
+        );
         return !isBroken || `only ${holds.join(', ')} holds`;
       },
     });

@@ -49,8 +49,13 @@ export async function withRealPort(
   // A test that crashes the server must not fail the next one, so new connections wait for the recovery.
   const waiting: Socket[] = [];
   const isRecovering = (): boolean =>
-    world.logs.lines.findLast(({ text }) => /ready to accept|terminating any other/.test(text))?.text.includes('ready') !== true;
-  const server = createServer({ noDelay: true }, (real) => (waiting.push(real), wake())).listen(0, '127.0.0.1');
+    world.logs.lines
+      .findLast(({ text }) => /ready to accept|terminating any other/.test(text))
+      ?.text.includes('ready') !== true;
+  const server = createServer({ noDelay: true }, (real) => (waiting.push(real), wake())).listen(
+    0,
+    '127.0.0.1',
+  );
   await once(server, 'listening');
 
   const state = { isDone: false };
@@ -59,7 +64,7 @@ export async function withRealPort(
     wake();
   });
   try {
-    for (let realMs = performance.now(); !state.isDone; ) {
+    for (let realMs = performance.now(); !state.isDone;) {
       const idleMs = (run.nextNs - run.nowNs) / nsPerMs;
       if (idleMs < 1) await nextTurn();
       else

@@ -167,7 +167,9 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       const seen = new Set<number>();
       const watched = complete({
         machines,
-        always: { watch: ({ services }) => void seen.add(services.db.query('select n from counter')[0]?.['n']) },
+        always: {
+          watch: ({ services }) => void seen.add(services.db.query('select n from counter')[0]?.['n']),
+        },
       });
       const [first, other] = [watched, complete({ machines })].map(
         (scenario) => runScenario({ scenario, seed: '1' }).info.digest,
@@ -230,18 +232,21 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       'violation',
     ];
 
-    it.for(['logs', 'query'])('shows both transactions of a lost update that the check finds in %s', (source) => {
-      const scenario = complete({
-        machines: { db: postgres({ setup: counter }), app: inlineProgram(race) },
-        check: ({ logs, services }) =>
-          source === 'logs'
-            ? unique(logs('issued'), 'ticket')
-            : services.db.query('select n from counter')[0]?.['n'] === 54,
-      });
-      const { explanation } = explain({ scenario });
-      expect(outline(explanation).filter((line) => !line.includes('issued'))).toEqual(transactions);
-      expect(explanation.steps.slice(0, 3).map((step) => step.source?.line)).toEqual([6, 7, 8]);
-    });
+    it.for(['logs', 'query'])(
+      'shows both transactions of a lost update that the check finds in %s',
+      (source) => {
+        const scenario = complete({
+          machines: { db: postgres({ setup: counter }), app: inlineProgram(race) },
+          check: ({ logs, services }) =>
+            source === 'logs'
+              ? unique(logs('issued'), 'ticket')
+              : services.db.query('select n from counter')[0]?.['n'] === 54,
+        });
+        const { explanation } = explain({ scenario });
+        expect(outline(explanation).filter((line) => !line.includes('issued'))).toEqual(transactions);
+        expect(explanation.steps.slice(0, 3).map((step) => step.source?.line)).toEqual([6, 7, 8]);
+      },
+    );
   });
 
   it('recovers from a full disk and from a failed fsync', () => {

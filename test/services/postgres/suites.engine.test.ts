@@ -4,7 +4,15 @@
  * The output is kept in runs/postgres-suites.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { loadEngine } from '../../../sim/runtimes/posix/engine.ts';
@@ -52,19 +60,30 @@ async function runSuite(name: string, driver: string, schedule: string) {
   let report = '';
   await withRealPort({ settings }, files, async (port, { logs, violations }) => {
     report = await new Promise((resolve) => {
-      execFile(program, [`--port=${port}`, ...args], { cwd: output }, (_, out, errors) => resolve(out + errors));
+      execFile(program, [`--port=${port}`, ...args], { cwd: output }, (_, out, errors) =>
+        resolve(out + errors),
+      );
     });
-    writeFileSync(join(output, 'report.txt'), report + violations.map(({ message }) => `${message}\n`).join(''));
+    writeFileSync(
+      join(output, 'report.txt'),
+      report + violations.map(({ message }) => `${message}\n`).join(''),
+    );
     writeFileSync(join(output, 'server.log'), logs.lines.map(({ text }) => `${text}\n`).join(''));
   });
   const namesAfter = (start: string): string[] =>
-    [...report.matchAll(new RegExp(String.raw`^${start} \d+ +[-+] (\S+)`, 'gm'))].map(([, test = '']) => test);
+    [...report.matchAll(new RegExp(String.raw`^${start} \d+ +[-+] (\S+)`, 'gm'))].map(
+      ([, test = '']) => test,
+    );
   return { passed: namesAfter('ok'), failed: namesAfter('not ok'), report };
 }
 
 describe.runIf(canRunSuites())("Postgres' own suites", () => {
   it('all isolation tests pass', async () => {
-    const { passed, failed, report } = await runSuite('isolation', 'pg_isolation_regress', 'isolation_schedule');
+    const { passed, failed, report } = await runSuite(
+      'isolation',
+      'pg_isolation_regress',
+      'isolation_schedule',
+    );
     expect(failed, report).toEqual([]);
     expect(passed.length, report).toBeGreaterThan(100);
   });
@@ -74,8 +93,13 @@ describe.runIf(canRunSuites())("Postgres' own suites", () => {
     const [, section = ''] = readFileSync(join(root, 'docs/reference/postgres.md'), 'utf8').split(
       "## Postgres' own test suites",
     );
-    const listed = [...section.matchAll(/^\| (`[^|]*)/gm)].flatMap(([, cell = '']) => cell.match(/[\w.]+/g) ?? []);
-    expect(failed.filter((name) => !listed.includes(name)), report).toEqual([]);
+    const listed = [...section.matchAll(/^\| (`[^|]*)/gm)].flatMap(
+      ([, cell = '']) => cell.match(/[\w.]+/g) ?? [],
+    );
+    expect(
+      failed.filter((name) => !listed.includes(name)),
+      report,
+    ).toEqual([]);
     expect(passed.length, report).toBeGreaterThan(200);
   });
 });

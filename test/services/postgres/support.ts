@@ -25,7 +25,10 @@ export function inlineProgram(body: string, options: NodeOptions = {}): NodeServ
 
 /** Completes a scenario. By default it is short and has no faults. */
 export function complete<Of extends Machines>(given: Scenario<Of>): CompleteScenario {
-  return completeScenario({ nemesis: { faults: [] }, durationMs: 3000, recoveryMs: 0, ...given }, 'postgres.ts');
+  return completeScenario(
+    { nemesis: { faults: [] }, durationMs: 3000, recoveryMs: 0, ...given },
+    'postgres.ts',
+  );
 }
 
 /** Returns the numbers from 1 as seeds. */
