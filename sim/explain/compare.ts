@@ -5,7 +5,7 @@
  * are ignored, because a fault shifts all that follows it.
  */
 import { groupBy } from '../base/group_by.ts';
-import { msg, type StructuredMessage } from '../base/message.ts';
+import { msg, renderField, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow, Step } from '../trace/explanation.ts';
 import {
   abridge,
@@ -160,18 +160,23 @@ export function counterparts(
   return [...found];
 }
 
+/** The two runs show different transactions, so the names of those must not count. */
+function plainLabel({ label }: Step): string {
+  return label.messageId === 'explain/in-transaction' ? renderField('step', label.fields['step'] ?? '') : label.message;
+}
+
 function keyOfStep({ step, action }: PlacedStep): string {
   if (action?.kind === 'file') return identityOf(action);
   if (step.kind === 'log') return withoutNumbers(step.label.message);
   const place = step.kind === 'message' ? `${step.from} ${step.to}` : 'column' in step ? step.column : '';
-  return `${step.kind} ${place} ${step.label.message}`;
+  return `${step.kind} ${place} ${plainLabel(step)}`;
 }
 
 function outcomeOfStep(step: Step): string {
   const { fate, reply } = step.kind === 'message' ? step : { fate: undefined, reply: undefined };
   return [
     'column' in step && step.column,
-    step.label.message,
+    plainLabel(step),
     fate?.status,
     fate?.note?.messageId,
     reply?.label.message,

@@ -116,8 +116,7 @@ export function layOut(
       action.kind === 'message' && action.to !== action.lane
         ? messageSteps(layout, action, between)
         : [localStep(layout, action)];
-    const name = names.get((action.sql ?? action.lockWait)?.transaction ?? 0);
-    return name === undefined ? own : own.map((placed) => inTransaction(placed, name));
+    return own.map((placed) => ({ ...placed, step: { ...placed.step, label: inTransaction(action, placed.step.label, names) } }));
   });
   const rows = [...steps, ...faults].sort((a, b) => a.order - b.order);
   const lastStart = Math.max(...starts);
@@ -126,9 +125,19 @@ export function layOut(
   return rows.filter(isShown);
 }
 
-function inTransaction({ step, ...placed }: PlacedStep, name: string): PlacedStep {
-  const label = msg('explain/in-transaction', '{name}: {step}', { name, step: step.label });
-  return { ...placed, step: { ...step, label } };
+/** Adds the names of the action's transactions to its label, if they have any. */
+function inTransaction(
+  { sql, lockWait }: Action,
+  label: StructuredMessage,
+  names: ReadonlyMap<number, string>,
+): StructuredMessage {
+  const name = names.get((sql ?? lockWait)?.transaction ?? 0);
+  if (name === undefined) return label;
+  const holders = lockWait?.holders.flatMap((holder) => names.get(holder) ?? []) ?? [];
+  const { lock = '' } = label.fields;
+  return holders.length > 0
+    ? msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock })
+    : msg('explain/in-transaction', '{name}: {step}', { name, step: label });
 }
 
 function baseOf({ evidence, excerptOf }: Layout, action: Action) {

@@ -225,7 +225,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       'app > db delivered: T2: begin => BEGIN',
       'app > db delivered: T2: select n from counter => n=52',
       'app > db delivered: T2: update counter set n = 53',
-      expect.stringMatching(/^db: T2: app waits for app \(ShareLock on transaction \d+\)$/),
+      expect.stringMatching(/^db: T2 waits for T1 \(ShareLock on transaction \d+\)$/),
       'app > db delivered: T1: commit => COMMIT',
       'db > app delivered: T2: UPDATE 1',
       'app > db delivered: T2: commit => COMMIT',
