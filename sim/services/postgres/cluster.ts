@@ -52,7 +52,9 @@ export interface ClusterOptions extends ServerOptions {
 /** One machine's server, through all its starts. */
 export interface Server {
   readonly spawned: SpawnedProcess<PosixProcess>;
+  /** The data directory of its next start, and that of its last one. They differ just after a failover. */
   dataDirectory: string;
+  startedDirectory: string;
   /** `streaming` is a replica that has also reached its primary since it started. */
   state: 'starting' | 'ready' | 'streaming';
   /** The lag that a fault has set, and the one that the server has been configured with. */
@@ -101,6 +103,7 @@ export class Cluster {
     this.servers = spawn(this.runtime, { restart: 'always' }).map((spawned) => ({
       spawned,
       dataDirectory: firstDataDirectory,
+      startedDirectory: firstDataDirectory,
       state: 'starting',
       faultLagMs: 0,
       configuredLagMs: 0,
@@ -198,6 +201,7 @@ export class Cluster {
   private start(host: ProcessHost): Command {
     const server = this.serverAt(host.machine.number);
     server.state = 'starting';
+    server.startedDirectory = server.dataDirectory;
     server.sessions.clear();
     removeLockFile(host, server.dataDirectory);
     if (server !== this.primary)
@@ -237,7 +241,8 @@ export class Cluster {
 
   private traceClients({ spawned, sessions }: Server): void {
     tapConnections(this.world, { machine: spawned.number, port: postgresPort }, (client, port) => {
-      if (numbersOf(this.servers).includes(client.machine.number)) return undefined;
+      // Replication and the queries of a check are not traced.
+      if (this.world.isOver || this.servers.some((each) => each.spawned.host === client)) return undefined;
       const session = new SqlSession(client, port);
       return new StatementTap(session, (pid) => sessions.set(pid, session));
     });

@@ -106,7 +106,9 @@ export class Queries {
   }
 
   private queryServer(server: Server, database: string, sql: string, parameters: readonly SqlParameter[]) {
-    if (this.cluster.world.isOver && acceptsConnections(server) && !server.spawned.machine.paused) {
+    const { isOver, routes } = this.cluster.world;
+    // A machine that also runs one of the programs has stopped with them.
+    if (isOver && acceptsConnections(server) && routes[server.spawned.number] === undefined) {
       try {
         return this.clientOf(this.targetOf(server, 'live'), database).query(sql, parameters);
       } catch (error) {
@@ -150,7 +152,7 @@ export class Queries {
     return true;
   }
 
-  private copyOf({ spawned: { machine }, dataDirectory }: Server): PrivateServer {
+  private copyOf({ spawned: { machine }, startedDirectory: dataDirectory }: Server): PrivateServer {
     const { entries } = captureImage(machine, dataDirectory);
     for (const name of ['postmaster.pid', 'standby.signal']) entries.delete(`${dataDirectory}/${name}`);
     const clockOffsetNs = Number(machine.clock.wallNs() - epochNs);

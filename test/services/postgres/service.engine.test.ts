@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
+import { processes } from '../../../sim/run/deployment.ts';
 import { unique } from '../../../sim/run/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
@@ -158,6 +159,16 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         await client.query('begin; lock counter; update counter set n = 0');`,
       );
       expect(result).toEqual([[{ n: 1 }], [{ n: 52 }]]);
+    });
+
+    it('works if the server shares its machine with a program', () => {
+      const app = inlineProgram(`await sleep(500);
+        await (await open({ host: 'localhost' })).query('update counter set n = 0');`);
+      const scenario = complete({
+        machines: { box: processes({ db: postgres({ setup: counter }), app }) },
+        check: ({ services }) => services.box.db.query('select from counter where n = 0').length === 1,
+      });
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
     });
 
     it('in an invariant sees each commit, and does not change the run', () => {
