@@ -48,6 +48,7 @@ async function runSuite(name: string, driver: string, schedule: string) {
     ...data.map((file) => [join(input, 'data', file), readFileSync(join(input, 'data', file))] as const),
     [join(output, 'results/.keep'), new Uint8Array()],
   ]);
+  // To repeat single tests, list their names here.
   const only = process.env['DETCD_POSTGRES_TESTS']?.split(' ');
   const args = [
     ...['--host=127.0.0.1', '--user=postgres', '--max-connections=1', `--bindir=${pgConfig('--bindir')}`],
