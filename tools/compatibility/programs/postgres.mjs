@@ -6,7 +6,7 @@ serve(async () => {
   await sql`create table greetings (text text)`;
   await sql.begin((inside) => [inside`insert into greetings values (${'hello'})`]);
   const notified = new Promise((resolve) => {
-    sql.listen('greetings', resolve, () => sql`select pg_notify('greetings', text) from greetings`.execute());
+    void sql.listen('greetings', resolve, () => sql`select pg_notify('greetings', text) from greetings`.execute());
   });
   return notified;
 });
