@@ -1,0 +1,142 @@
+// A key-value store on hashicorp/raft. Only the leader serves requests, and the others respond with 421.
+//
+//	PUT /KEY   stores the request's body
+//	GET /KEY   returns the value, or an empty body
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"io"
+	"log"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+var (
+	members = flag.String("members", "", "the host names of all members, separated by commas")
+	barrier = flag.Bool("barrier", false, "commit an entry before each read")
+)
+
+const (
+	raftPort = ":7000"
+	timeout  = time.Second
+)
+
+func main() {
+	flag.Parse()
+	store := &store{values: map[string]string{}}
+	node := startRaft(store)
+
+	http.HandleFunc("/{key}", func(w http.ResponseWriter, r *http.Request) {
+		if node.State() != raft.Leader {
+			http.Error(w, "not the leader", http.StatusMisdirectedRequest)
+			return
+		}
+		var err error
+		if r.Method == http.MethodPut {
+			err = put(node, r.PathValue("key"), r.Body)
+		} else if *barrier {
+			// Without this, the check above is all that protects a read. But another member may have been
+			// elected while this one was paused, and a new leader may not have applied its log yet.
+			err = node.Barrier(timeout).Error()
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		} else if r.Method == http.MethodGet {
+			io.WriteString(w, store.get(r.PathValue("key")))
+		}
+	})
+	log.Fatal(http.ListenAndServe(":80", nil))
+}
+
+func put(node *raft.Raft, key string, body io.Reader) error {
+	value, err := io.ReadAll(body)
+	if err != nil {
+		return err
+	}
+	return node.Apply(must(json.Marshal(map[string]string{key: string(value)})), timeout).Error()
+}
+
+func startRaft(store *store) *raft.Raft {
+	name := must(os.Hostname())
+	config := raft.DefaultConfig()
+	config.LocalID = raft.ServerID(name)
+	config.LogLevel = "info"
+
+	db := must(raftboltdb.NewBoltStore("/data/raft.db"))
+	snapshots := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
+	address := must(net.ResolveTCPAddr("tcp", name+raftPort))
+	transport := must(raft.NewTCPTransport(raftPort, address, 3, timeout, os.Stderr))
+
+	var cluster raft.Configuration
+	for _, member := range strings.Split(*members, ",") {
+		server := raft.Server{ID: raft.ServerID(member), Address: raft.ServerAddress(member + raftPort)}
+		cluster.Servers = append(cluster.Servers, server)
+	}
+	if !must(raft.HasExistingState(db, db, snapshots)) {
+		check(raft.BootstrapCluster(config, db, db, snapshots, transport, cluster))
+	}
+	return must(raft.NewRaft(config, store, db, db, snapshots, transport))
+}
+
+// store is the replicated state machine. An entry, like a snapshot, is a JSON object of keys and values.
+type store struct {
+	mutex  sync.Mutex
+	values map[string]string
+}
+
+func (s *store) get(key string) string {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.values[key]
+}
+
+func (s *store) Apply(entry *raft.Log) any {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return json.Unmarshal(entry.Data, &s.values)
+}
+
+func (s *store) Snapshot() (raft.FSMSnapshot, error) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return snapshot(maps.Clone(s.values)), nil
+}
+
+func (s *store) Restore(source io.ReadCloser) error {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	clear(s.values)
+	return json.NewDecoder(source).Decode(&s.values)
+}
+
+type snapshot map[string]string
+
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	if err := json.NewEncoder(sink).Encode(s); err != nil {
+		return err
+	}
+	return sink.Close()
+}
+
+func (snapshot) Release() {}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
