@@ -7,8 +7,10 @@ const isUnder = (source: Source, ...prefixes: string[]): boolean =>
   prefixes.some((prefix) => source.path.startsWith(prefix));
 const nodeOnly = [
   'core/serve/',
+  'sim/runtimes/go/',
   'sim/runtimes/node/',
   'sim/services/etcd/gateway/',
+  'sim/services/postgres/',
   'sim/services/redis/',
   'sim/api/',
 ];
