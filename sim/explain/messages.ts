@@ -186,7 +186,7 @@ function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
         : decodeConnection(inputOf(client), inputOf(server), isGrpc);
     return exchanges.map((exchange, at) => {
       const ofStream = exchange.stream === undefined ? undefined : byStream.get(exchange.stream);
-      const call = exchange.protocol === 'http' || exchange.protocol === 'sql' ? calls[at] : ofStream;
+      const call = ['http', 'resp', 'sql'].includes(exchange.protocol) ? calls[at] : ofStream;
       // A gRPC stream is one call with many exchanges. The call's start and end describe the first.
       const isFirst = call !== undefined && !sent.has(call);
       if (call !== undefined) sent.add(call);

@@ -102,6 +102,8 @@ export interface RunParameters {
   readonly load?: readonly ClientLoad[];
   /** See `RunOptions.inputPath`. */
   readonly inputPath?: readonly number[];
+  /** The only Go builds that the run may use, if it replays a trace. See `RunInfo.modules`. */
+  readonly modules?: readonly string[];
   /** The scenario's file. It is only recorded. */
   readonly source?: ScenarioSource;
 }

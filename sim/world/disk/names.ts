@@ -53,6 +53,11 @@ function dependsOn(later: NameChange, earlier: NameChange): boolean {
   return node.kind === 'directory' && later.removeFrom !== null && later.addTo !== null;
 }
 
+/** Whether an fsync of `nodes[0]` persists a change. The other nodes are the directories above it. */
+function isCoveredBy(nodes: readonly Node[], { node, removeFrom, addTo }: NameChange): boolean {
+  return nodes.includes(node) || removeFrom === nodes[0] || addTo === nodes[0];
+}
+
 /** Returns the `wanted` changes and all that they depend on, in their original order. */
 function withDependencies(
   changes: readonly NameChange[],
@@ -186,12 +191,15 @@ export class Namespace {
    * directories above it. The fsync began when `changeCount` was `before`.
    */
   takeCovered(nodes: readonly Node[], before: number): NameChange[] {
-    const [target] = nodes;
-    const isCovered = ({ sequence, node, removeFrom, addTo }: NameChange): boolean =>
-      sequence < before && (nodes.includes(node) || removeFrom === target || addTo === target);
+    const isCovered = (change: NameChange): boolean => change.sequence < before && isCoveredBy(nodes, change);
     const taken = new Set(withDependencies(this.pending, new Set(this.pending.filter(isCovered))));
     this.pending = this.pending.filter((change) => !taken.has(change));
     return [...taken];
+  }
+
+  /** Whether an fsync of `nodes[0]` would persist a change now. See `takeCovered`. */
+  hasCovered(nodes: readonly Node[]): boolean {
+    return this.pending.some((change) => isCoveredBy(nodes, change));
   }
 
   /** Marks the changes as unsynced again, because the sync that took them did not persist them. */

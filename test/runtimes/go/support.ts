@@ -1,5 +1,11 @@
-import { readFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { onTestFinished } from 'vitest';
+import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { openRun, type RunRequest } from '../../../sim/run/run.ts';
+import type { CompleteScenario, Scenario } from '../../../sim/run/scenario.ts';
 import { go, type GoOptions, type GoService } from '../../../sim/runtimes/go/go.ts';
 import { hasGo as isInstalled, supportedRelease } from '../../../sim/runtimes/go/toolchain.ts';
 import { hasOracle } from '../../oracle.ts';
@@ -20,4 +26,28 @@ export function lineOf(comment: string): { file: string; line: number } {
     file: 'example.com/probe/main.go',
     line: lines.findIndex((each) => each.endsWith(`// ${comment}`)) + 1,
   };
+}
+
+/** Completes a scenario. By default it is short and has no faults. */
+export function scenarioOf(fields: Scenario): CompleteScenario {
+  const defaults = { nemesis: { faults: [] }, durationMs: 2500, recoveryMs: 0 };
+  return completeScenario({ name: 'go', ...defaults, ...fields }, `${probeFolder}/test.ts`);
+}
+
+/** Runs a scenario, and returns its final state with its results. */
+export function simulated(fields: Scenario, request: Partial<RunRequest> = {}) {
+  const run = openRun({ scenario: scenarioOf(fields), seed: '1', ...request });
+  const { info } = run.close();
+  return { state: run.state, info, violations: info.verdict.violations };
+}
+
+/** Creates a temporary directory with these files. It is removed after the test. */
+export function folderWith(files: Readonly<Record<string, string>>): string {
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-go-test-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return folder;
 }

@@ -134,7 +134,7 @@ func fail(counts map[string]int) {
 }
 
 func spawn() {
-	_, err := os.StartProcess("/bin/true", nil, &os.ProcAttr{})
+	_, err := os.StartProcess("/bin/true", nil, &os.ProcAttr{}) // the spawn
 	report("spawn", "error", err)
 }
 
