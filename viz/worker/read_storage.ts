@@ -42,14 +42,14 @@ import type {
 } from '../model/member_recording.ts';
 
 /** How many items of each list a view holds. */
-const shown = { walRecords: 12, hexBytes: 48, pages: 60, leaves: 4, leafRecords: 4, characters: 10 };
+const shown = { walRecords: 12, hexBytes: 48, pages: 60, leaves: 4, leafRecords: 5, characters: 10 };
 
 // --- Labels
 
-/** Returns a key or value as a short string. */
+/** Returns a key or value as a short string, without trailing spaces. */
 export function clipped(bytes: ByteString | undefined): string {
-  const text = bytes === undefined ? '' : toText(bytes);
-  return text.length <= shown.characters ? text : `${text.slice(0, shown.characters - 1).trimEnd()}\u2026`;
+  const text = bytes === undefined ? '' : toText(bytes).trimEnd();
+  return text.length <= shown.characters ? text : `${text.slice(0, shown.characters - 1)}\u2026`;
 }
 
 /** Returns a request as one would write it. Like all requests in the viewer, it is not translated. */
@@ -249,8 +249,15 @@ export interface DecodedDatabase {
   readonly pageOfRevision: ReadonlyMap<number, number>;
 }
 
-/** Reads the backend's file. */
-export function readBackend(disk: VirtualDisk, isSyncing: boolean): DecodedDatabase {
+/**
+ * Reads the backend's file. `written` has the offsets of the writes since its last sync. The bytes alone do not
+ * show all of those, because a free page can be written with the contents that it already has.
+ */
+export function readBackend(
+  disk: VirtualDisk,
+  isSyncing: boolean,
+  written: ReadonlySet<number>,
+): DecodedDatabase {
   const cachedBytes = disk.peek(dbPath) ?? emptyBytes;
   const durableBytes = disk.peekDurable(dbPath) ?? emptyBytes;
   const [cached, durable] = [decodeFile(cachedBytes), decodeFile(durableBytes)];
@@ -265,7 +272,7 @@ export function readBackend(disk: VirtualDisk, isSyncing: boolean): DecodedDatab
   for (let id = 0; pageBytes > 0 && (id + 1) * pageBytes <= cachedBytes.length; id++) {
     const start = id * pageBytes;
     const bytes = cachedBytes.subarray(start, start + pageBytes);
-    if (bytes.every((byte, at) => byte === durableBytes[start + at])) continue;
+    if (!written.has(start) && bytes.every((byte, at) => byte === durableBytes[start + at])) continue;
     const known = cached.pages.get(id);
     const whole = known === undefined ? withOverflow(cachedBytes, id, pageBytes) : null;
     const page = known ?? (whole === null ? barePage(id, 'other') : unlinkedPage(whole, id));
