@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { hasGo } from 'detcd';
 import { expect, onTestFinished, test } from 'vitest';
 
 const examples = import.meta.dirname;
@@ -33,13 +34,15 @@ function scenarioFolder(name: string): string {
   const source = readFileSync(testFileOf(name), 'utf8').replaceAll(/^import .*vitest';$/gm, '');
   const stubs = `var sought;
     function test() {}
+    function skipIf() { return (_, define) => define(); }
     function simTest(_, { seeds, finds, ...scenario }) { if (finds) sought = scenario; }
     export default sought;`;
-  writeFileSync(join(folder, `${name}.scenario.ts`), source + stubs);
+  writeFileSync(join(folder, `${name}.scenario.ts`), source.replaceAll('describe.skipIf', 'skipIf') + stubs);
   return folder;
 }
 
-test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_000 }, (name) => {
+test.for(failing)('the shrunk failure of %s needs its faults', { timeout: 1_200_000 }, (name, { skip }) => {
+  if (readFileSync(testFileOf(name), 'utf8').includes('hasGo') && !hasGo()) skip('needs Go');
   const cwd = scenarioFolder(name);
   const file = `./${name}.scenario.ts`;
   const detcd = (...args: string[]) => {

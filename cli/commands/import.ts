@@ -5,7 +5,9 @@ import { fromText } from '../../core/base/bytes.ts';
 import { printError } from '../../core/serve/host/printing.ts';
 import type { Member } from '../../core/server/member.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
-import { formatRelease, releaseOf } from '../../core/version.ts';
+import { formatRelease, ownRelease, releaseOf } from '../../core/version.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { findVersion } from '../../sim/services/etcd/upstream/versions.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -63,24 +65,57 @@ function importDirectories(
   }
   const imported = imports.map(({ directory }) => directory);
   const request = { ...chosen, members: imports.length, imported };
+  checkContinues(imports, flags.etcd);
+  const origin = { scenario, folder: [commandName], imported: imports.map(({ path }) => path), json: {} };
+  if (flags.etcd !== undefined) {
+    if (!json) printMembers(imports);
+    return finishRun(request, flags, origin);
+  }
   const opening = openDirectories(request, imports);
   if (opening.kind === 'refused') {
     printError(`detcd ${commandName}: a member can not start: ${opening.message}\n`);
     return exitCodes.failed;
   }
   if (!json) printOpened(opening.members);
-  return finishRun(request, flags, {
-    scenario,
-    folder: [commandName],
-    imported: imports.map(({ path }) => path),
-    json: { opened: opening.members.map(openedJson) },
-  });
+  return finishRun(request, flags, { ...origin, json: { opened: opening.members.map(openedJson) } });
+}
+
+/** Throws UsageError unless the chosen etcd can continue the directories. `etcd` is the value of `--etcd`. */
+function checkContinues(imports: readonly ImportedMember[], etcd: string | undefined): void {
+  const chosen = etcd === undefined ? ownRelease : releaseOf(`3.${findVersion(etcd).minor}.0`);
+  for (const { path, inspection } of imports) {
+    const needed = releaseOf(inspection.version ?? '');
+    const found = formatRelease(needed);
+    const fail = (problem: string): never => {
+      throw new UsageError(`detcd ${commandName}: ${path} ${problem}.`);
+    };
+    if (needed > chosen) {
+      const runner = etcd === undefined ? "detcd's own etcd implements" : '--etcd is';
+      fail(`belongs to etcd ${found}, but ${runner} ${formatRelease(chosen)}: pass --etcd ${found}`);
+    }
+    if (etcd === undefined) continue;
+    if (needed > 0 && chosen > needed + 1)
+      fail(
+        `belongs to etcd ${found}, which upgrades only to the next release: pass --etcd ${formatRelease(needed + 1)}`,
+      );
+    if (inspection.hasAuth)
+      fail('has auth enabled, and the clients have no password for upstream etcd: disable auth in a copy');
+  }
 }
 
 // --- reporting the members that started
 
 function openedJson({ member, cluster, ...facts }: OpenedMember): unknown {
   return { ...facts, member: hexId(member), cluster: hexId(cluster) };
+}
+
+/** Upstream's members cannot be inspected while they start, so this prints only who they are. */
+function printMembers(imports: readonly ImportedMember[]): void {
+  const style = styleFor(process.stdout);
+  for (const [position, { directory }] of imports.entries())
+    print(style(`n${position + 1} is member ${hexId(directory.node)} of cluster ${hexId(directory.cluster)}`, 'bold'));
+  if (imports.length === 1) print('  runs        alone, with --force-new-cluster');
+  print('');
 }
 
 function printOpened(members: readonly OpenedMember[]): void {

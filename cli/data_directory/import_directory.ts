@@ -220,6 +220,8 @@ interface DirectoryInspection {
   readonly snaps: readonly DumpedSnap[];
   /** The etcd version that the directory needs, such as `3.7.0`, or null if it names none. */
   readonly version: string | null;
+  /** Whether the database has auth enabled. */
+  readonly hasAuth: boolean;
   /** The database's consistent index, or null if there is no readable database. */
   readonly appliedIndex: number | null;
   /** The voters and learners as of the WAL's commit index. */
@@ -262,7 +264,8 @@ export function inspectDirectory(disk: Disk): DirectoryInspection {
     !needsSnapFile && appliedIndex !== null && appliedIndex >= mark.index
       ? membersInDatabase(disk, appliedIndex)
       : membersInSnapshot(disk, newest?.name);
-  return { wal, snaps, version, appliedIndex, members: membersOf(base, wal), faults };
+  const hasAuth = appliedIndex !== null && rootOf(disk).bucket(Buckets.auth)?.get(fromText('authEnabled'))?.[0] === 1;
+  return { wal, snaps, version, hasAuth, appliedIndex, members: membersOf(base, wal), faults };
 }
 
 /** Since 3.7, a member starts from the WAL's record of a snapshot, and takes the members from its database. */
@@ -282,9 +285,12 @@ function membersInSnapshot(disk: Disk, name: string | undefined): MembersAt {
   return { index, ids: [...confState.voters, ...confState.learners].map((id) => ids.foreign(id)) };
 }
 
+function rootOf(disk: Disk) {
+  return readDatabase(disk.read(dbPath, 0, disk.sizeBytes(dbPath))).root;
+}
+
 function membersInDatabase(disk: Disk, index: number): MembersAt {
-  const { root } = readDatabase(disk.read(dbPath, 0, disk.sizeBytes(dbPath)));
-  const cursor = root.bucket(Buckets.members)?.cursor();
+  const cursor = rootOf(disk).bucket(Buckets.members)?.cursor();
   const ids: bigint[] = [];
   for (let more = cursor?.first() ?? false; more; more = cursor?.next() ?? false)
     if (/^[0-9a-f]{1,16}$/.test(cursor?.key ?? '')) ids.push(BigInt(`0x${cursor?.key}`));

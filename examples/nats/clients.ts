@@ -1,5 +1,5 @@
-// Each client publishes orders to a replicated stream. At the end, the stream must have the acknowledged ones.
-import { jetstream, JetStreamApiCodes, JetStreamApiError, jetstreamManager } from '@nats-io/jetstream';
+// The client publishes orders to a replicated stream. At the end, the stream must have the acknowledged ones.
+import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import type { AsyncClient } from 'detcd';
 
@@ -7,7 +7,7 @@ const connection = connect({
   servers: ['nats-1', 'nats-2', 'nats-3'],
   waitOnFirstConnect: true,
   maxReconnectAttempts: -1,
-  pingInterval: 1000, // A server that loses power does not close its connections.
+  pingInterval: 2000, // A server that loses power does not close its connections.
 });
 const streams = async () => (await jetstreamManager(await connection, { checkAPI: false })).streams;
 
@@ -22,7 +22,7 @@ export default async function (client: AsyncClient) {
   for (let i = 0; !client.over; i++) {
     const value = `orders.${client.number}-${i}`;
     await client.operation({ f: 'add', value }, async () => void (await stream.publish(value)));
-    await client.sleep(200);
+    await client.sleep(1000);
   }
 }
 
@@ -32,11 +32,6 @@ export async function finalReads(client: AsyncClient) {
 }
 
 async function subjects(): Promise<string[]> {
-  try {
-    const { state } = await (await streams()).info('orders', { subjects_filter: '>' });
-    return Object.keys(state.subjects ?? {});
-  } catch (error) {
-    if (error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound) return [];
-    throw error;
-  }
+  const { state } = await (await streams()).info('orders', { subjects_filter: '>' });
+  return Object.keys(state.subjects ?? {});
 }

@@ -18,11 +18,12 @@ const powerFailure = (syncInterval: string) =>
       }),
     },
     workload: nodeWorkload('./clients.ts'),
-    clients: 2,
+    clients: 1,
     model: setModel,
-    durationMs: 10_000,
+    durationMs: 140_000,
     *nemesis(nemesis) {
-      yield* nemesis.sleep(3000);
+      // By then the default setting has synced once, so the stream itself is durable.
+      yield* nemesis.sleep(130_000);
       for (const server of nemesis.members) nemesis.crash(server, 'drop');
       yield* nemesis.sleep(1000);
       for (const server of nemesis.members) nemesis.restart(server);

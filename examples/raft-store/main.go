@@ -45,8 +45,8 @@ func main() {
 		if r.Method == http.MethodPut {
 			err = put(node, r.PathValue("key"), r.Body)
 		} else if *barrier {
-			// Without this, the check above is all that protects a read. But another member may have been
-			// elected while this one was paused, and a new leader may not have applied its log yet.
+			// The check above does not protect a read. This member may not know that another one has
+			// been elected, and a new leader may not have applied its log yet.
 			err = node.Barrier(timeout).Error()
 		}
 		if err != nil {

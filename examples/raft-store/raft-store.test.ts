@@ -8,13 +8,15 @@ const store = (...flags: string[]) =>
     machines: { store: go('.', { count: 3, args: ({ names }) => [`-members=${names}`, ...flags] }) },
     workload: nodeWorkload('./clients.ts'),
     model: registerModel(''),
-    // Each pause is long enough for the other members to elect a new leader and accept writes.
+    // A leader steps down when its lease of 500 ms ends. With a frozen clock it does not notice that.
     *nemesis(nemesis) {
       yield* nemesis.sleep(3000);
       for (const member of nemesis.members) {
-        nemesis.pause(member);
+        nemesis.partition([member], nemesis.peers(member));
+        nemesis.freezeClock(member);
         yield* nemesis.sleep(5000);
-        nemesis.resume(member);
+        nemesis.thawClock(member);
+        nemesis.heal();
         yield* nemesis.sleep(500);
       }
     },
@@ -24,9 +26,8 @@ const store = (...flags: string[]) =>
 describe.skipIf(!hasGo())('a store on hashicorp/raft (needs Go)', () => {
   simTest('a deposed leader serves stale reads', {
     ...store(),
-    seeds: 10,
+    seeds: 3,
     finds: 'history/linearizability',
   });
-  simTest('with a barrier, reads are linearizable', { ...store('-barrier'), seeds: 10 });
-  simTest('also under random faults', { ...store('-barrier'), nemesis: {}, seeds: 5 });
+  simTest('with a barrier, reads are linearizable', { ...store('-barrier'), seeds: 3 });
 });

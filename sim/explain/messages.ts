@@ -172,7 +172,8 @@ function tcpMessages(capture: Capture, obstacles: Obstacles): MessageAction[] {
   const sent = new Set<RecordedCall>();
   // The side that writes first counts as the client, as it does in every protocol that wire.ts knows.
   const messages = [...recorder.streams.values()].flatMap((client) => {
-    if (decoded.has(client)) return [];
+    const isTraced = [client.from, client.to].some(({ machine }) => recorder.traced.has(machine));
+    if (decoded.has(client) || isTraced) return [];
     const server = recorder.streamOf(client.to, client.from);
     decoded.add(server);
     const calls = callsByPort.get(`${client.from.machine}:${client.from.port}`) ?? [];

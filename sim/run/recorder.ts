@@ -106,6 +106,8 @@ export class Recorder {
   /** The first bytes of each write to a file, by `write` event. */
   readonly fileWrites = new Map<number, ByteString>();
   readonly streams = new Map<string, ByteStream>();
+  /** The clients whose calls the trace has as operations. The bytes on their connections add nothing. */
+  readonly traced = new Set<number>();
   readonly calls: RecordedCall[] = [];
   readonly serviceEvents: RecordedServiceEvent[] = [];
   /** By property id: what its last failing call read. */

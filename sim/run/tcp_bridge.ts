@@ -4,12 +4,16 @@
  * does: a retransmission sends them again.
  */
 import { crc32c } from '../../core/base/crc32c.ts';
-import { argument, dropReasons, Kind } from '../trace/kinds.ts';
+import { dropReasons, Kind } from '../trace/kinds.ts';
 import { TcpNetwork } from '../world/tcp.ts';
 import type { CarriedMessage, TcpSegment } from '../world/tcp_segment.ts';
 import type { World } from './world.ts';
 
-const sendType = argument('send', 'type');
+const endKinds = new Map([
+  [Kind.send, { delivered: Kind.deliver, dropped: Kind.drop }],
+  [Kind.requestSend, { delivered: Kind.requestDeliver, dropped: Kind.requestDrop }],
+  [Kind.responseSend, { delivered: Kind.responseDeliver, dropped: Kind.requestDrop }],
+]);
 const networks = new WeakMap<World, TcpNetwork>();
 
 /** Returns the TCP ports of a world, which are created on first use. */
@@ -21,21 +25,26 @@ export function tcpOf(world: World): TcpNetwork {
 
 function createTcp(world: World): TcpNetwork {
   const { network, scheduler, trace, counts } = world;
-  const send = ({ from, to, cause }: TcpSegment, { type, details }: CarriedMessage): number => {
+  const send = ({ from, to, cause }: TcpSegment, message: CarriedMessage): number => {
     counts.sent++;
+    if ('operation' in message)
+      return trace.add(message.isResponse ? Kind.responseSend : Kind.requestSend, from, cause, to, message.operation);
     const sent = trace.begin(Kind.send, from, cause);
-    for (const value of [to, type, ...details]) trace.argument(value);
+    for (const value of [to, message.type, ...message.details]) trace.argument(value);
     return sent;
   };
-  /** Ends each message of a segment. Their `send` events are consecutive, and `last` is the last of them. */
-  const end = (kind: number, segment: TcpSegment, last: number, reason?: number): number => {
+  /**
+   * Delivers each message of a segment, or drops it for a reason. Their sending events are consecutive, and `last`
+   * is the last of them.
+   */
+  const end = (segment: TcpSegment, last: number, reason?: number): number => {
+    const outcome = reason === undefined ? 'delivered' : 'dropped';
     let event = -1;
     for (let sent = last + 1 - (segment.messages?.length ?? 1); sent <= last; sent++) {
-      event = trace.begin(kind, segment.to, sent);
-      trace.argument(segment.from);
-      trace.argument(trace.arg(sent, sendType));
-      if (reason !== undefined) trace.argument(reason);
-      counts[reason === undefined ? 'delivered' : 'dropped']++;
+      const kind = endKinds.get(trace.kinds[sent] as number)?.[outcome] as number;
+      // The second argument is the type or the operation, in all of these kinds.
+      event = trace.add(kind, segment.to, sent, segment.from, trace.arg(sent, 1), reason);
+      counts[outcome]++;
     }
     return event;
   };
@@ -51,9 +60,9 @@ function createTcp(world: World): TcpNetwork {
       return send(segment, { type: world.messageTypeNumber(type), details });
     },
     onDeliver(segment, sent) {
-      if (segment.messages !== undefined) for (const { onArrival } of segment.messages) onArrival?.();
-      return end(Kind.deliver, segment, sent);
+      for (const message of segment.messages ?? []) if ('type' in message) message.onArrival?.();
+      return end(segment, sent);
     },
-    onDrop: (segment, sent, reason) => void end(Kind.drop, segment, sent, dropReasons.indexOf(reason)),
+    onDrop: (segment, sent, reason) => void end(segment, sent, dropReasons.indexOf(reason)),
   });
 }

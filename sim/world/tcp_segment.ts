@@ -18,8 +18,18 @@ export interface TcpSegment {
   readonly messages?: readonly CarriedMessage[] | undefined;
 }
 
-/** A message of a service's protocol. The trace shows it in place of the segment that carries it. */
-export interface CarriedMessage {
+/** What the trace shows in place of the segment that carries it. */
+export type CarriedMessage = ProtocolMessage | OperationMessage;
+
+/** The request or the response of a client's operation. */
+export interface OperationMessage {
+  /** The operation's id in the trace. */
+  readonly operation: number;
+  readonly isResponse: boolean;
+}
+
+/** A message of a service's own protocol. */
+export interface ProtocolMessage {
   /** The `type` of its events. */
   readonly type: number;
   /** The arguments of its `send` event that follow `type`. */

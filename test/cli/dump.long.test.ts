@@ -244,15 +244,6 @@ describe('detcd import', () => {
   });
 });
 
-it('rejects a data directory of a newer etcd version', () => {
-  const newer = join(folder, 'newer');
-  writeImage(newer, memberDirectory('baz', '3.6.0'));
-  const { err, code } = detcdHere('import', newer);
-  expect(code).toBe(1);
-  expect(err).toContain('newerVersion');
-  expect(err).toContain('found 3.6.0');
-});
-
 describe('members of one cluster', () => {
   const member = (path: string, foo: string): ImportedMember => {
     const directory = { ...memberDirectory(foo), node, cluster: 1n };

@@ -6,7 +6,7 @@
 import { nodeId } from '../../../core/base/ids.ts';
 import type { FaultInjector } from '../../run/fault_injector.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
-import { loadImage } from '../../world/disk/image.ts';
+import { type DiskImage, loadImage } from '../../world/disk/image.ts';
 import { CallHistory } from './call_history.ts';
 import { ClientActor, type ClientTransport } from './client_actor.ts';
 import type { EtcdFaultContext } from './faults/context.ts';
@@ -41,12 +41,13 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     injector: FaultInjector,
     processes: readonly Machine[],
     transport: ClientTransport,
+    images: readonly DiskImage[] = world.options.imported ?? [],
   ) {
     const { shared, options, invariants } = world;
     this.injector = injector;
     this.world = world;
     this.processes = processes;
-    for (const [position, directory] of (options.imported ?? []).entries())
+    for (const [position, directory] of images.entries())
       loadImage(this.disk(position + 1), directory);
     // Operation 0 stands for requests that belong to no client.
     shared.nextOperationId();

@@ -22,6 +22,7 @@ import { tcpOf } from '../../../run/tcp_bridge.ts';
 import type { World } from '../../../run/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive } from '../../../world/tcp_socket.ts';
+import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
 
 /** The port on which members serve clients. */
@@ -49,6 +50,8 @@ export interface ChannelCall {
   readonly deadlineNs: number;
   /** The trace event that caused it. */
   readonly cause: number;
+  /** The operation that it belongs to, if it is a client's. */
+  readonly operation?: number;
 }
 
 /** The client's side of a watch stream. */
@@ -71,8 +74,11 @@ export class Channel {
   private readonly machine: { readonly number: number; cause: number };
   private readonly sockets: TcpSockets;
   private readonly connections = new Map<number, GrpcConnection>();
+  private readonly traffic: CallTraffic | null;
 
-  constructor(world: World, endpoint: number) {
+  /** With `traffic`, the trace shows the calls that belong to operations. */
+  constructor(world: World, endpoint: number, traffic: CallTraffic | null = null) {
+    this.traffic = traffic;
     const machine = { number: endpoint, cause: -1 };
     this.world = world;
     this.machine = machine;
@@ -86,13 +92,14 @@ export class Channel {
       onEnd: () => undefined,
       boundary: () => undefined,
     });
+    this.sockets.decoder = traffic?.decoder ?? null;
   }
 
   /** Sends a request. `respond` gets null if the member has certainly not received it. */
   request(
     to: number,
     request: ClientRequest,
-    { token, deadlineNs, cause }: ChannelCall,
+    { token, deadlineNs, cause, operation }: ChannelCall,
     respond: (response: ClientResponse | null) => void,
   ): void {
     const { kind } = request;
@@ -104,6 +111,7 @@ export class Channel {
       onMessage: (message) => (response = decodeResponse(kind, message)),
       onEnd: (end) => respond(end === 'unsent' ? null : (response ?? errorOf(end))),
     });
+    if (operation !== undefined) this.traffic?.track(connection.path, call, operation);
     connection.send(call, encodeRequest(request), true);
     this.world.after(timeoutNs, () => {
       if (!connection.isOpen(call)) return;
@@ -157,6 +165,7 @@ export class Channel {
     if (known?.isUsable === true) return known;
     const socket = this.sockets.connect({ machine, port: clientPort });
     socket.setKeepAlive(keepAlive);
+    this.traffic?.observe(socket.path);
     const connection = new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
     this.connections.set(machine, connection);
     return connection;

@@ -4,6 +4,7 @@ import type { ClientActor, ClientTransport } from '../client_actor.ts';
 import type { StreamFrame } from '../streams.ts';
 import type { RequestEnvelope } from '../transport.ts';
 import type { World } from '../world.ts';
+import { CallTraffic } from './call_traffic.ts';
 import { Channel, type WatchCall } from './channel.ts';
 import type { Membership } from './membership.ts';
 
@@ -16,6 +17,8 @@ export class GrpcTransport implements ClientTransport {
     toMember: (stream, frame) => this.sendFrame(stream, frame),
     clientDown: (client) => this.dropClient(client),
   };
+  /** Decodes the calls for the trace. The members' sockets need it too. */
+  readonly calls = new CallTraffic();
   private readonly world: World;
   private readonly membership: Membership;
   private readonly channels = new Map<number, Channel>();
@@ -30,7 +33,7 @@ export class GrpcTransport implements ClientTransport {
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void {
     const { client, call, operation, token } = envelope;
     const request = this.membership.withIds(envelope.request);
-    this.channelOf(client).request(to, request, { token, deadlineNs, cause }, (response) => {
+    this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
       if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
     });
@@ -41,7 +44,8 @@ export class GrpcTransport implements ClientTransport {
     let channel = this.channels.get(client);
     if (channel === undefined) {
       tcpOf(shared).powerOn(client);
-      this.channels.set(client, (channel = new Channel(shared, client)));
+      shared.recorder?.traced.add(client);
+      this.channels.set(client, (channel = new Channel(shared, client, this.calls)));
     }
     return channel;
   }

@@ -22,8 +22,10 @@ import type { ClientActor } from '../client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
 import { adminRequest, machineAt } from '../machine.ts';
 import { Ev, World, type WorldOptions } from '../world.ts';
+import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
 import { memberFlags, settingFlags } from './flags.ts';
+import { withSimulatedPeerUrls } from './imported.ts';
 import { UpstreamMachine } from './machine.ts';
 import { UpstreamMember } from './member_log.ts';
 import { Membership } from './membership.ts';
@@ -43,6 +45,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly faultContext: EtcdFaultContext;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
+  private readonly calls: CallTraffic;
 
   /** `versionsOf` returns the versions that a machine can run. It starts with the first. */
   constructor(
@@ -55,8 +58,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const membership = new Membership(world);
     const transport = new GrpcTransport(world, membership);
     const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
-    super(world, injector, machines, transport);
+    super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
+    this.calls = transport.calls;
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
     transport.clientAt = (endpoint) => this.client(endpoint);
@@ -105,7 +109,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       start: (host) => {
         const member = new UpstreamMember(world, host, this.membership, this.traffic);
         this.process(host.machine.number).onStart(host, member, version);
-        this.traffic.attach(host);
+        this.traffic.attach(host, this.calls.decoder);
         return runtime.start(host);
       },
     };

@@ -72,7 +72,8 @@ export function settingFlags(release: Release, settings: MemberSettings, knobs: 
   ];
 }
 
-const peerUrlOf = (machine: number): string => `http://n${machine}:2380`;
+/** The peer URL of the member on a machine. */
+export const peerUrlOf = (machine: number): string => `http://n${machine}:2380`;
 
 /**
  * Returns the flags that place a member in its cluster. etcd reads the `initial` ones only while it has no WAL.

@@ -96,6 +96,11 @@ export class GrpcConnection {
     this.flush();
   }
 
+  /** What both ends of its TCP connection share. */
+  get path(): TcpSocket['path'] {
+    return this.stream.socket.path;
+  }
+
   /** Whether new calls can start on it. */
   get isUsable(): boolean {
     return this.state === 'connecting' || this.state === 'ready';

@@ -33,7 +33,7 @@ import {
 import type { ProcessHost } from '../../../run/process.ts';
 import type { World } from '../../../run/world.ts';
 import { Kind } from '../../../trace/kinds.ts';
-import type { CarriedMessage, ConnectionEnd, TcpPath } from '../../../world/tcp_segment.ts';
+import type { CarriedMessage, ConnectionEnd, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
 import type { Invariants } from '../invariants.ts';
 import { PeerConnection, type PeerMessage, SeenIds } from './peer_connection.ts';
 import { PeerInvariants } from './peer_invariants.ts';
@@ -53,12 +53,15 @@ export class PeerTraffic {
     this.invariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine));
   }
 
-  /** Observes a member's process. Call it at each start, before the process runs. */
-  attach(host: ProcessHost): void {
+  /**
+   * Observes a member's process. Call it at each start, before the process runs. `other` decodes the connections
+   * that are not between peers.
+   */
+  attach(host: ProcessHost, other?: SegmentDecoder): void {
     const { number } = host.machine;
     const member = new ObservedMember(host, this.members.get(number)?.terms ?? []);
     this.members.set(number, member);
-    host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes);
+    host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => member.onFileWrite(path, offsetBytes, bytes);
   }
 
