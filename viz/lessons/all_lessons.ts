@@ -12,9 +12,9 @@ import { v2Watch, watchResume } from './watches.ts';
 export const lessons: readonly Lesson[] = [
   ...fromZero,
   election,
-  replication,
   splitVote,
   preVote,
+  replication,
   writeAheadLog,
   fsyncLoss,
   snapshotInstall,

@@ -10,11 +10,12 @@
  */
 import { formatShortDuration } from '../../../sim/faults/fault.ts';
 import { argumentNames, Kind, type KindName, kindSchemas, roleNames } from '../../../sim/trace/kinds.ts';
-import { copyAt } from '../../../viz/drawing/ring.ts';
+import type { MachineView } from '../../../sim/trace/machine_view.ts';
 import * as lesson from '../../../viz/lessons/lesson.ts';
 import { raftLogAt } from '../../../viz/model/disk.ts';
 import { typeOf } from '../../../viz/model/messages.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
+import { valueAt } from '../../../viz/model/views.ts';
 
 interface Partition {
   readonly from: readonly number[];
@@ -146,6 +147,11 @@ export class RunQuery {
     return lesson.stateOf(this.run, this.laneOf(name), event);
   }
 
+  /** Returns what the stage draws of a machine. */
+  view(name: string, event = this.at): MachineView {
+    return this.run.views?.at(this.laneOf(name), lesson.nsOf(this.run, event))?.view ?? {};
+  }
+
   /** Returns a member's last log entry. */
   top(name: string, event = this.at): { readonly index: number; readonly term: number } {
     return raftLogAt(this.run, this.laneOf(name), event, 1)[0] ?? { index: 0, term: 0 };
@@ -162,7 +168,7 @@ export class RunQuery {
 
   /** The members whose copy of x equals `value`. */
   holding(value: number, event = this.at): string[] {
-    return this.members.filter((name) => copyAt(this.run, this.laneOf(name), event) === `x = ${value}`);
+    return this.members.filter((name) => valueAt(this.run, this.laneOf(name), 'x', event) === String(value));
   }
 
   /**
