@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, onTestFinished } from 'vitest';
 import { writeImage } from '../../cli/commands/export.ts';
+import { newestMeta } from '../../core/storage/backend/page.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import { detcdHere } from './run_here.ts';
 
@@ -27,7 +28,12 @@ export function loadFixture(minor: string): DiskImage {
 }
 
 export function saveFixture(minor: string, { files }: DiskImage): void {
-  const texts = files.map(({ path, bytes }) => [path, Buffer.from(bytes).toString('base64')]);
+  const texts = files.map(({ path, bytes }) => {
+    // bbolt reserves 16 MiB beyond its last page.
+    const meta = path.endsWith('/db') ? newestMeta(bytes) : null;
+    const used = meta === null ? bytes : bytes.subarray(0, meta.highWater * meta.pageBytes);
+    return [path, Buffer.from(used).toString('base64')];
+  });
   writeFileSync(fixtureOf(minor), gzipSync(JSON.stringify(Object.fromEntries(texts)), { level: 9 }));
 }
 

@@ -14,6 +14,7 @@ import { ProcessMachine } from '../../sim/run/process_machine.ts';
 import { tcpOf } from '../../sim/run/tcp_bridge.ts';
 import { World } from '../../sim/run/world.ts';
 import { Invariants } from '../../sim/services/etcd/invariants.ts';
+import { CallTraffic } from '../../sim/services/etcd/upstream/call_traffic.ts';
 import { PeerConnection, SeenIds } from '../../sim/services/etcd/upstream/peer_connection.ts';
 import { PeerTraffic } from '../../sim/services/etcd/upstream/peer_traffic.ts';
 import { arityOfKind, Kind, type KindName } from '../../sim/trace/kinds.ts';
@@ -206,6 +207,20 @@ describe('the trace', () => {
     ]);
     expect(traffic.lastIndexOf(1)).toBe(2);
   });
+});
+
+it("a client's call is traced with the frame that ends each side of its stream", () => {
+  const frame = (type: number, flags: number, id: number) => Uint8Array.of(0, 0, 1, type, flags, 0, 0, 0, id, 7);
+  const [traffic, path, address] = [new CallTraffic(), { isBlackholed: false }, { machine: 1, port: 2379 }];
+  const decode = (isAccepted: boolean, ...parts: Uint8Array[]) =>
+    traffic.decoder({ local: address, remote: address, isAccepted, path }, concatBytes(parts));
+  traffic.observe(path);
+  traffic.track(path, { id: 1 }, 42);
+  // The acknowledgement of SETTINGS has the same flag as END_STREAM.
+  expect(decode(false, new Uint8Array(24), frame(4, 1, 1), frame(1, 4, 1), frame(0, 1, 3))).toBeUndefined();
+  expect(decode(false, frame(0, 1, 1))).toEqual([{ operation: 42, isResponse: false }]);
+  expect(decode(true, frame(0, 0, 1), frame(1, 5, 1).subarray(0, 9))).toBeUndefined();
+  expect(decode(true, Uint8Array.of(7))).toEqual([{ operation: 42, isResponse: true }]);
 });
 
 describe('the invariants', () => {
