@@ -113,7 +113,12 @@ function openedJson({ member, cluster, ...facts }: OpenedMember): unknown {
 function printMembers(imports: readonly ImportedMember[]): void {
   const style = styleFor(process.stdout);
   for (const [position, { directory }] of imports.entries())
-    print(style(`n${position + 1} is member ${hexId(directory.node)} of cluster ${hexId(directory.cluster)}`, 'bold'));
+    print(
+      style(
+        `n${position + 1} is member ${hexId(directory.node)} of cluster ${hexId(directory.cluster)}`,
+        'bold',
+      ),
+    );
   if (imports.length === 1) print('  runs        alone, with --force-new-cluster');
   print('');
 }

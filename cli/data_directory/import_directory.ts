@@ -264,7 +264,8 @@ export function inspectDirectory(disk: Disk): DirectoryInspection {
     !needsSnapFile && appliedIndex !== null && appliedIndex >= mark.index
       ? membersInDatabase(disk, appliedIndex)
       : membersInSnapshot(disk, newest?.name);
-  const hasAuth = appliedIndex !== null && rootOf(disk).bucket(Buckets.auth)?.get(fromText('authEnabled'))?.[0] === 1;
+  const hasAuth =
+    appliedIndex !== null && rootOf(disk).bucket(Buckets.auth)?.get(fromText('authEnabled'))?.[0] === 1;
   return { wal, snaps, version, hasAuth, appliedIndex, members: membersOf(base, wal), faults };
 }
 

@@ -12,7 +12,8 @@ const connection = connect({
 const streams = async () => (await jetstreamManager(await connection, { checkAPI: false })).streams;
 
 export async function setup(client: AsyncClient) {
-  const create = async () => (await streams()).add({ name: 'orders', subjects: ['orders.*'], num_replicas: 3 });
+  const create = async () =>
+    (await streams()).add({ name: 'orders', subjects: ['orders.*'], num_replicas: 3 });
   // It fails until the servers have elected a leader.
   while (!(await create().catch(() => false))) await client.sleep(500);
 }

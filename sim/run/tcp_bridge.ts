@@ -28,7 +28,13 @@ function createTcp(world: World): TcpNetwork {
   const send = ({ from, to, cause }: TcpSegment, message: CarriedMessage): number => {
     counts.sent++;
     if ('operation' in message)
-      return trace.add(message.isResponse ? Kind.responseSend : Kind.requestSend, from, cause, to, message.operation);
+      return trace.add(
+        message.isResponse ? Kind.responseSend : Kind.requestSend,
+        from,
+        cause,
+        to,
+        message.operation,
+      );
     const sent = trace.begin(Kind.send, from, cause);
     for (const value of [to, message.type, ...message.details]) trace.argument(value);
     return sent;

@@ -34,7 +34,9 @@ function runCluster(version: string): string[] {
   run.finish();
   const { world, trace } = run;
   // The same run shows that this release's peer traffic, WAL writes and responses are decoded.
-  expect([...new Set(trace.kinds)]).toEqual(expect.arrayContaining([Kind.vote, Kind.append, Kind.commit, Kind.requestDeliver, Kind.responseDeliver]));
+  expect([...new Set(trace.kinds)]).toEqual(
+    expect.arrayContaining([Kind.vote, Kind.append, Kind.commit, Kind.requestDeliver, Kind.responseDeliver]),
+  );
   const paths = [1, 2, 3].map((number) => {
     const image = imageAfterCrash((world.endpoints[number] as VirtualMachine).disk, 'keep', world.random);
     const files = image.files.filter(({ path }) => /^member\/.*(?:\.wal|\.snap|\/db)$/.test(path));

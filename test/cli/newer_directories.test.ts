@@ -75,7 +75,10 @@ describe('a directory of etcd 3.7', () => {
     const directories = readImports('import', [directoryOf(image)]).map(({ directory }) => directory);
     const path = directoryOf(withSimulatedPeerUrls(directories)[0] as DiskImage);
     expectReadable(path, '3.7');
-    for (const args of [['dump-db', path, 'members'], ['dump-logs', path]])
+    for (const args of [
+      ['dump-db', path, 'members'],
+      ['dump-logs', path],
+    ])
       expect(detcdHere(...args).out).toMatch(`{"id":${directories[0]?.node},"peerURLs":["http://n1:2380"`);
   });
 });

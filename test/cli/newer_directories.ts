@@ -61,7 +61,9 @@ export function expectReadable(path: string, minor: string): void {
   expect(logs.entries.map(({ kind }) => kind)).toEqual(
     expect.arrayContaining(['conf change', 'empty', 'request']),
   );
-  expect(json('dump-db', path, 'cluster')).toMatchObject({ pairs: [{ text: `clusterVersion: "${minor}.0"` }] });
+  expect(json('dump-db', path, 'cluster')).toMatchObject({
+    pairs: [{ text: `clusterVersion: "${minor}.0"` }],
+  });
   expect(json('import', path, '--check')).toMatchObject({
     version: `${minor}.0`,
     faults: [],

@@ -210,7 +210,8 @@ describe('the trace', () => {
 });
 
 it("a client's call is traced with the frame that ends each side of its stream", () => {
-  const frame = (type: number, flags: number, id: number) => Uint8Array.of(0, 0, 1, type, flags, 0, 0, 0, id, 7);
+  const frame = (type: number, flags: number, id: number) =>
+    Uint8Array.of(0, 0, 1, type, flags, 0, 0, 0, id, 7);
   const [traffic, path, address] = [new CallTraffic(), { isBlackholed: false }, { machine: 1, port: 2379 }];
   const decode = (isAccepted: boolean, ...parts: Uint8Array[]) =>
     traffic.decoder({ local: address, remote: address, isAccepted, path }, concatBytes(parts));

@@ -49,7 +49,8 @@ function exampleSources() {
     .map((name) => {
       const files = readdirSync(join(root, 'examples', name)).filter((file) => /\.(?:[jt]s|go)$/.test(file));
       const blocks = files.map(
-        (file) => `\`\`\`${file.endsWith('.go') ? 'go' : 'ts'} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
+        (file) =>
+          `\`\`\`${file.endsWith('.go') ? 'go' : 'ts'} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
       );
       return `\n## ${name}\n\n::: code-group\n${blocks.join('')}:::\n`;
     })

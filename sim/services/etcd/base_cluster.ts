@@ -47,8 +47,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     this.injector = injector;
     this.world = world;
     this.processes = processes;
-    for (const [position, directory] of images.entries())
-      loadImage(this.disk(position + 1), directory);
+    for (const [position, directory] of images.entries()) loadImage(this.disk(position + 1), directory);
     // Operation 0 stands for requests that belong to no client.
     shared.nextOperationId();
     this.history = new CallHistory(options.clients, () => shared.nextOperationId());
