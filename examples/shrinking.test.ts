@@ -35,7 +35,7 @@ function scenarioFolder(name: string): string {
   const stubs = `var sought;
     function test() {}
     function skipIf() { return (_, define) => define(); }
-    function simTest(_, { seeds, finds, ...scenario }) { if (finds) sought = scenario; }
+    function simTest(_, { seeds, timeoutMs, finds, ...scenario }) { if (finds) sought = scenario; }
     export default sought;`;
   writeFileSync(join(folder, `${name}.scenario.ts`), source.replaceAll('describe.skipIf', 'skipIf') + stubs);
   return folder;

@@ -30,12 +30,15 @@ const powerFailure = (syncInterval: string) =>
     },
   });
 
+// The first test that runs also compiles the program.
+const limits = { seeds: 3, timeoutMs: 900_000 };
+
 describe.skipIf(!hasGo())('nats-server (needs Go)', () => {
   // By default JetStream acknowledges a message at once, and syncs its files every two minutes.
   simTest('a power failure loses acknowledged messages', {
     ...powerFailure('2m'),
-    seeds: 3,
+    ...limits,
     finds: 'history/linearizability',
   });
-  simTest('with sync_interval: always it does not', { ...powerFailure('always'), seeds: 3 });
+  simTest('with sync_interval: always it does not', { ...powerFailure('always'), ...limits });
 });

@@ -23,11 +23,14 @@ const store = (...flags: string[]) =>
     recoveryMs: 1000,
   });
 
+// The first test that runs also compiles the program.
+const limits = { seeds: 3, timeoutMs: 900_000 };
+
 describe.skipIf(!hasGo())('a store on hashicorp/raft (needs Go)', () => {
   simTest('a deposed leader serves stale reads', {
     ...store(),
-    seeds: 3,
+    ...limits,
     finds: 'history/linearizability',
   });
-  simTest('with a barrier, reads are linearizable', { ...store('-barrier'), seeds: 3 });
+  simTest('with a barrier, reads are linearizable', { ...store('-barrier'), ...limits });
 });

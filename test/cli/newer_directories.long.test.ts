@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { readImports } from '../../cli/data_directory/import_directory.ts';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import type { VirtualMachine } from '../../sim/run/machine.ts';
 import { openRun } from '../../sim/run/run.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
@@ -24,7 +25,7 @@ function runCluster(version: string): string[] {
       clients: 1,
       durationMs: 5000,
       workload: registers({ ...mixedRegisters, anyCallsPer100: 0 }),
-      *nemesis(nemesis) {
+      *nemesis(nemesis: Nemesis) {
         yield* nemesis.bounce(yield* nemesis.untilLeader(), 500);
       },
     },
