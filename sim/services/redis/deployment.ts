@@ -209,9 +209,11 @@ export class Deployment {
   }
 
   private updateRole(host: ProcessHost, instance: Instance, role: 'M' | 'S', text: string): void {
+    // The line that reports the start has the role from the configuration file.
+    const isPromoted = role === 'M' && !instance.isPrimary && !startedLine.test(text);
     instance.isPrimary = role === 'M';
     if (this.settings.replicas === 0) return;
-    if (text.startsWith('PRIMARY MODE enabled')) instance.epoch = ++this.promotions;
+    if (isPromoted) instance.epoch = ++this.promotions;
     const address = followsLine.exec(text)?.[1];
     const followed = this.servers.find(({ spawned }) => addressOf(spawned.number) === address);
     const leader = instance.isPrimary

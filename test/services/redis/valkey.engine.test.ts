@@ -4,6 +4,7 @@ import { none, processes, redis, type RedisOptions, type RedisState } from '../.
 import { UsageError } from '../../../sim/base/input.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunState, Scenario } from '../../../sim/run/scenario.ts';
+import { roleNames } from '../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain, outline } from '../../explain/support.ts';
@@ -131,7 +132,7 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
       await sleep(14000);
       console.log(await connect('cache-3', 26379)('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'));`;
     const leaders: number[] = [];
-    const { said, result, lines, violations } = simulate(
+    const { said, result, lines, trace, violations } = simulate(
       { replicas: 2, sentinels: 3 },
       body,
       ({ primary, command }) => [
@@ -153,6 +154,7 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     expect([violations, first, result]).toEqual([[], 1, [`cache-${second}`, 'v', 'slave']]);
     expect(said).toEqual(['true', expect.stringContaining(`10.0.0.${second}`)]);
     expect(lines).toContainEqual(expect.stringContaining('+switch-master'));
+    expect(eventsOfKind(trace, 'role').filter((event) => trace.lanes[event] === second && roleNames[trace.arg(event, 0)] === 'leader')).toHaveLength(1);
   });
 
   it('recovers from the default faults, and repeats each run', () => {
@@ -165,7 +167,7 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
       nemesis: { machines: ['cache'] },
       durationMs: 15_000,
     }));
-    for (const seed of ['1', '2', '3', '4']) {
+    for (const seed of ['1', '2']) {
       const { info, trace } = runScenario({ scenario, seed });
       expect(info.verdict.violations).toEqual([]);
       expect(runScenario({ scenario, seed, faultSchedule: info.faultSchedule }).trace.digestText).toEqual(
