@@ -8,6 +8,7 @@
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import type { RunQuery } from './run_query.ts';
+import { mvcc, wal } from './storage_checks.ts';
 import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 
 type Condition = boolean | number;
@@ -556,7 +557,6 @@ const fsync: StatementChecks[] = [
       w.during(`${w.laneName(w.shown)} write`, /wal/),
       !w.during(`${w.laneName(w.shown)} syncDone`),
     ],
-    '(The inspector shows what a crash now would lose.)': general,
   },
   {
     '{} loses power.': (w, it) => w.is(w.at, `${it} crash drop`),
@@ -1437,10 +1437,12 @@ export const statementChecks: Readonly<Record<string, readonly StatementChecks[]
   replication,
   'split-vote': splitVote,
   prevote,
+  wal,
   fsync,
   snapshot,
   membership,
   'read-index': readIndex,
+  mvcc,
   watch,
   lease,
   'v2-watch': v2Watch,
