@@ -78,19 +78,27 @@ const requireOnlyInNode = {
       : null,
 };
 
-/** Copies the protocol definition that core/serve/endpoints/reflection.ts loads at run time. */
-const reflectionProto = {
-  name: 'reflection-proto',
+/** Files of development dependencies that the program loads at run time, by their name in the bundle. */
+const assets = {
+  // For core/serve/endpoints/reflection.ts.
+  'reflection.proto': '@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto',
+  // For sim/runtimes/node/sqlite. The package itself asks for Node 22, but only its JavaScript needs that.
+  'sqlite3.wasm': '@sqlite.org/sqlite-wasm/dist/sqlite3.wasm',
+  'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',
+};
+
+const copiedAssets = {
+  name: 'copied-assets',
   generateBundle() {
-    const file = at('node_modules/@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto');
-    this.emitFile({ type: 'asset', fileName: 'reflection.proto', source: readFileSync(file) });
+    for (const [fileName, path] of Object.entries(assets))
+      this.emitFile({ type: 'asset', fileName, source: readFileSync(at(`node_modules/${path}`)) });
   },
 };
 
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios, requireOnlyInNode, reflectionProto],
+  plugins: [listedScenarios, requireOnlyInNode, copiedAssets],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,

@@ -9,6 +9,7 @@
  *     request    the path and options of the request (default: GET /)
  *     verify     returns whether the package also had its side effect, given the run's final state
  */
+import { readFileSync } from 'node:fs';
 import { etcd, httpStub, redis } from 'detcd';
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
@@ -40,6 +41,17 @@ const fullStack = (packages, directory, build, server) => ({
   does: 'the production server renders a page',
   app: { directory, build, server },
   env: production,
+});
+
+const betterSqlite3 = (name) => ({
+  packages: [name],
+  does: 'its API, compared with the output of the native add-on',
+  program: 'better_sqlite3.cjs',
+  env: { PACKAGE: name },
+  verify: ({ logs }) =>
+    logs()
+      .map(({ text }) => `${text}\n`)
+      .join('') === readFileSync(new URL('programs/better_sqlite3.txt', import.meta.url), 'utf8'),
 });
 
 /** The cases, by the heading of their table. */
@@ -131,4 +143,5 @@ export const groups = {
     { packages: ['prom-client'], does: 'serves the default metrics', program: 'prom_client.cjs' },
     { packages: ['hot-shots'], does: 'sends a StatsD datagram', program: 'hot_shots.cjs' },
   ],
+  SQLite: [betterSqlite3('better-sqlite3'), betterSqlite3('better-sqlite3-12')],
 };

@@ -8,7 +8,7 @@
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { internalBinding } from './internals.ts';
-import { addOnError } from './add_ons.ts';
+import { loadAddOn } from './add_ons.ts';
 import { current, locationOf, type NodeProcess, notSimulatedStub, unavailableError } from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');
@@ -49,8 +49,8 @@ export function closeProcessRoutes({ api }: NodeProcess): void {
   Object.assign(api, unavailable('process', ['_linkedBinding'], realProcess), {
     binding,
     report: { getReport, ...unavailable('process.report', ['writeReport'], realDisk) },
-    dlopen(_: unknown, filename: string) {
-      throw addOnError(filename);
+    dlopen(module: { exports: unknown }, filename: string) {
+      module.exports = loadAddOn(filename);
     },
   });
 }
@@ -79,7 +79,6 @@ export function installHostAccess(): void {
   }));
   // Loading the real `repl` would also load `domain` for the whole thread.
   defineBuiltin('repl', () => unavailable('repl', ['start', 'REPLServer'], realProcess));
-  overrideBuiltin('sqlite', () => ({ DatabaseSync: notSimulatedStub('sqlite.DatabaseSync', realDisk) }));
   for (const name of ['test', 'test/reporters'])
     defineBuiltin(name, () => {
       throw unavailableError(`node:${name}`, realProcess);

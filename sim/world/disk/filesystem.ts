@@ -36,6 +36,7 @@ import {
   specialFile,
   Tree,
 } from './inodes.ts';
+import { type RecordLock, RecordLocks } from './record_locks.ts';
 
 /** The result of `stat`. */
 export interface FileStatus extends Readonly<FileAttributes> {
@@ -132,6 +133,7 @@ export class FileSystem {
   private readonly tree: Tree;
   /** The open files, by descriptor. */
   private readonly openFiles: (OpenFile | null)[];
+  private readonly lockedFiles = new WeakSet<RecordLocks>();
 
   /** @internal */
   constructor(owner: FileSystemOwner) {
@@ -218,7 +220,7 @@ export class FileSystem {
 
   /** Closes a descriptor. That makes nothing durable. */
   close(descriptor: number): void {
-    this.openFile(descriptor, 'close');
+    inodeOf(this.openFile(descriptor, 'close').node).recordLocks?.release(this);
     this.openFiles[descriptor] = null;
   }
 
@@ -333,6 +335,26 @@ export class FileSystem {
     const open = this.openFiles[descriptor] ?? null;
     if (open === null) throw new FileError('EBADF', syscall);
     return open;
+  }
+
+  // --- Record locks
+
+  /**
+   * Locks or unlocks a range of a file, as fcntl(2) does with F_SETLK. Returns false if another process holds a
+   * conflicting lock. The process loses its locks on a file when it closes any descriptor of that file, or ends.
+   */
+  lockRange(descriptor: number, lock: RecordLock): boolean {
+    const { node, options } = this.openFile(descriptor, 'fcntl');
+    if (lock.type !== 'unlock' && options[lock.type] !== true) throw new FileError('EBADF', 'fcntl');
+    const locks = (inodeOf(node).recordLocks ??= new RecordLocks());
+    if (!this.lockedFiles.has(locks)) this.owner.onEnd(() => locks.release(this));
+    this.lockedFiles.add(locks);
+    return locks.set(this, lock);
+  }
+
+  /** Returns a lock of another process that rules out this one, or null (F_GETLK). */
+  findConflictingLock(descriptor: number, lock: RecordLock): RecordLock | null {
+    return inodeOf(this.openFile(descriptor, 'fcntl').node).recordLocks?.findConflict(this, lock) ?? null;
   }
 
   // --- Names

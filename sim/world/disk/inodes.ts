@@ -15,6 +15,7 @@ import { epochNs } from '../time.ts';
 import type { VirtualDisk } from './disk.ts';
 import { VirtualFile } from './files.ts';
 import { type Node, VirtualDirectory } from './names.ts';
+import type { RecordLocks } from './record_locks.ts';
 
 /** The errno of a failed call. */
 export type FileErrorCode =
@@ -103,6 +104,8 @@ export interface Inode extends FileAttributes {
   ino: number;
   ctimeNs: bigint;
   birthtimeNs: bigint;
+  /** Absent until a process locks a range of the file. */
+  recordLocks?: RecordLocks;
   /** The target of a symbolic link, or the name of a device. */
   target: string;
   /** The directory and the name through which the node was last reached. The root has no parent. */

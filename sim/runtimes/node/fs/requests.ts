@@ -33,7 +33,8 @@ const nsPerSecond = 1_000_000_000n;
 const ext4Magic = 0xef53;
 const { statFsValues } = internalBinding('fs') as { readonly statFsValues: Float64Array };
 
-const typeBits: Readonly<Record<FileType, number>> = {
+/** The bits of `st_mode` that give a file's type. */
+export const typeBits: Readonly<Record<FileType, number>> = {
   file: constants.S_IFREG,
   directory: constants.S_IFDIR,
   symlink: constants.S_IFLNK,

@@ -27,6 +27,7 @@ import {
   type Turn,
 } from '../process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
+import { installSqlite } from '../sqlite/node_sqlite.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -170,6 +171,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   channel.served = createCalls(channel, extensions);
   installInstrumentation();
   installHostAccess();
+  installSqlite();
   installModules();
   return channel.serve();
 }
