@@ -14,7 +14,31 @@ export interface TcpSegment {
   readonly bytes: Uint8Array;
   /** The trace event that caused the segment. */
   readonly cause: number;
+  /** The messages whose last byte it carries, if a service decodes the connection. Never empty. */
+  readonly messages?: readonly CarriedMessage[] | undefined;
 }
+
+/** A message of a service's protocol. The trace shows it in place of the segment that carries it. */
+export interface CarriedMessage {
+  /** The `type` of its events. */
+  readonly type: number;
+  /** The arguments of its `send` event that follow `type`. */
+  readonly details: readonly number[];
+  /** Called when the segment reaches the other machine. */
+  readonly onArrival?: () => void;
+}
+
+/** One end of a connection, as a `SegmentDecoder` sees it. */
+export interface ConnectionEnd {
+  readonly local: SocketAddress;
+  readonly remote: SocketAddress;
+  readonly isAccepted: boolean;
+  /** The same object at both ends. */
+  readonly path: TcpPath;
+}
+
+/** Is given the bytes of each data segment, once and in order, and returns the messages that end in them. */
+export type SegmentDecoder = (sender: ConnectionEnd, bytes: Uint8Array) => TcpSegment['messages'];
 
 /**
  * Connects TCP to the scheduler and the trace. `onSend` and `onDeliver` return the id of the trace event that
@@ -36,6 +60,8 @@ export interface TcpOwner {
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, peer: number): void;
+  /** Is called when the process starts to connect, and may return an observer for that connection. */
+  onConnect?(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined;
   /** Observes the bytes that the process writes and reads. */
   onTransfer?(
     local: SocketAddress,
@@ -58,4 +84,12 @@ export type Segmentation = 'normal' | 'split' | 'coalesce';
 export interface TcpPath {
   /** Whether the network drops all its segments. */
   isBlackholed: boolean;
+}
+
+/** Observes what a client does with one connection. The bytes are valid only during the call. */
+export interface ConnectionTap {
+  onWrite(bytes: Uint8Array): void;
+  onRead(bytes: Uint8Array): void;
+  /** The process has closed the socket, or has ended. */
+  onClose(): void;
 }
