@@ -50,6 +50,7 @@ const betterSqlite3 = (name) => ({
   env: { PACKAGE: name },
   verify: ({ logs }) =>
     logs()
+      .filter(({ machine }) => machine === 'app')
       .map(({ text }) => `${text}\n`)
       .join('') === readFileSync(new URL('programs/better_sqlite3.txt', import.meta.url), 'utf8'),
 });

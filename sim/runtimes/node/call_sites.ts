@@ -71,7 +71,7 @@ export function keepOrigin<Args extends unknown[]>(
 }
 
 /** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */
-const shownCalls = /^(?:log|print|note|write|file|fsync|beginOperation|beginCall|operation)$/;
+const shownCalls = /^(?:log|print|note|write|file|fsync|beginOperation|beginStatement|beginCall|operation)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {

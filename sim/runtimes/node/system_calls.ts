@@ -13,7 +13,7 @@ import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from 
 import { RemoteProcess } from './remote_process.ts';
 import type { CallFacts, RecordedCall } from '../../run/recorder.ts';
 import { networkCalls } from './network_calls.ts';
-import { sharedPageCalls } from './sqlite/shared_pages.ts';
+import { sqliteCalls } from './sqlite/world_calls.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {
@@ -62,7 +62,7 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     ...timerCalls(process),
     ...networkCalls(process),
     ...fileCalls(process),
-    ...sharedPageCalls(host),
+    ...sqliteCalls(host),
     ...logCalls(host, (text, options) => log(mounts.hideRealPaths(withoutForeignFrames(text)), options)),
     ...operationCalls(host),
     ...recorderCalls(host),

@@ -39,7 +39,7 @@ it('traces each statement with its parameters and its result', () => {
     'select * from t',
     'insert into t values (1, 0)',
   ]);
-  expect(described('return')).toEqual(['ok', '1 changed', '(1, "a")', 'UNIQUE constraint failed: t.n']);
+  expect(described('return')).toEqual(['CREATE', 'INSERT 1', 'n=1, v=a', 'SQLITE_CONSTRAINT_PRIMARYKEY UNIQUE constraint failed: t.n']);
 });
 
 it('takes time and randomness from the run', () => {
@@ -103,8 +103,7 @@ it('rolls back a commit that a kill interrupts between two pages', () => {
   const { lines, violations, trace } = simulated(committing('pragma synchronous = extra'), {
     ...keepsCommits,
     *nemesis(nemesis) {
-      // The first two writes create the table.
-      for (let write = 0; write < 4; write++) yield* nemesis.untilBoundary({ kind: 'write', target: /app\.db$/ });
+      for (let write = 0; write < 2; write++) yield* nemesis.untilBoundary({ kind: 'write', target: /app\.db$/ });
       yield* nemesis.bounce('app', 10, 'keep');
     },
   });

@@ -12,8 +12,10 @@ export const opening = (pragmas: string, timeoutMs = 0): string => `
 export const committing = (pragmas: string) => ({
   'app.cjs': `${opening(pragmas)}
     if (db.prepare('pragma integrity_check').get().integrity_check !== 'ok' || count() % 2 === 1) throw new Error('corrupt');
-    db.exec('begin; insert into t values (null, zeroblob(3000)), (null, zeroblob(3000)); commit');
-    console.log('committed', { rows: count() });
+    setTimeout(() => {
+      db.exec('begin; insert into t values (null, zeroblob(3000)), (null, zeroblob(3000)); commit');
+      console.log('committed', { rows: count() });
+    }, 20);
     setInterval(() => {}, 1000);`,
 });
 

@@ -4,7 +4,9 @@
  *
  * A statement is finalized when its connection closes, never by the GC, whose timing would differ between runs.
  */
+import { type SqlError, sqlRowsMax } from '../../../trace/sql.ts';
 import type { Engine } from './engine.ts';
+import { resultCodeName } from './result_codes.ts';
 
 /** A value as SQLite stores it. An INTEGER is a bigint, and a REAL a number. */
 export type SqlValue = null | bigint | number | string | Uint8Array;
@@ -18,7 +20,10 @@ export const Switch = { foreignKeys: 1002, defensive: 1010, quotedStringsInDml: 
 
 /** SQLITE_TRANSIENT: SQLite copies the value. */
 const transient = -1;
-const descriptionLengthMax = 200;
+/** The most characters of a statement, or of a value in its result, that are traced. */
+const tracedLengthMax = 2048;
+/** The last key of a connection or of a statement's execution. */
+let lastKey = 0;
 
 /** How to open a connection. */
 export interface ConnectionOptions {
@@ -79,14 +84,15 @@ function writeValue(engine: Engine, verb: 'bind' | 'result', target: number[], v
   return engine.call(`${verb}_${type}`, ...target, bytes, bytes.length, transient);
 }
 
-function describeValue(value: SqlValue): string {
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, descriptionLengthMax));
-  return value instanceof Uint8Array ? `(${value.length} bytes)` : String(value);
+function describeValue(value: SqlValue): string | null {
+  if (value === null) return null;
+  return value instanceof Uint8Array ? `(${value.length} bytes)` : String(value).slice(0, tracedLengthMax);
 }
 
 /** An open database. */
 export class Connection {
   readonly engine: Engine;
+  readonly key = ++lastKey;
   /** The `sqlite3*`, or 0 once it is closed. */
   handle: number;
   /** What must be released before the connection closes: statements, sessions and backups. */
@@ -273,8 +279,14 @@ export class Connection {
   }
 }
 
-/** The keys of operations must differ from those of calls.ts, which are positive. */
-let lastOperation = 0;
+/** One execution of a statement, for the trace. */
+interface Execution {
+  readonly key: number;
+  readonly sql: string;
+  readonly changesBefore: number;
+  readonly rows: (string | null)[][];
+  rowCount: number;
+}
 
 /** A compiled statement. */
 export class Statement {
@@ -284,9 +296,7 @@ export class Statement {
   readonly parameterNames: readonly (string | null)[];
   private readonly connection: Connection;
   private readonly engine: Engine;
-  /** The execution in progress. */
-  private operation: { readonly key: number; readonly changesBefore: number; rows: number; first: string } | null =
-    null;
+  private execution: Execution | null = null;
 
   constructor(connection: Connection, handle: number) {
     const { engine } = connection;
@@ -349,7 +359,7 @@ export class Statement {
   /** Returns the next row. After the last one, or an error, the statement has been reset. */
   next(): SqlValue[] | null {
     const { engine, handle } = this;
-    const operation = (this.operation ??= this.beginOperation());
+    const execution = (this.execution ??= this.begin());
     const status = engine.call('step', handle);
     if (status !== Status.row) {
       if (status !== Status.done) this.fail();
@@ -359,7 +369,7 @@ export class Statement {
     const row = Array.from({ length: this.columnCount }, (_, index) =>
       readValue(engine, engine.call('column_value', handle, index)),
     );
-    if (operation.rows++ === 0) operation.first = `(${row.map(describeValue).join(', ')})`;
+    if (execution.rowCount++ < sqlRowsMax) execution.rows.push(row.map(describeValue));
     return row;
   }
 
@@ -372,19 +382,14 @@ export class Statement {
 
   /** Ends the execution in progress, if any. Outside a transaction that commits, so it can fail. */
   reset(): void {
-    const { operation } = this;
-    if (operation === null) return;
+    if (this.execution === null) return;
     if (this.engine.call('reset', this.handle) !== Status.ok) this.fail();
-    const { rows, first, changesBefore } = operation;
-    const changes = this.changesSince(changesBefore);
-    if (rows > 0) this.endOperation('ok', rows === 1 ? first : `${rows} rows: ${first}, ...`);
-    else if (this.columnCount > 0) this.endOperation('ok', 'no rows');
-    else this.endOperation('ok', changes === 0 ? 'ok' : `${changes} changed`);
+    this.end();
   }
 
   readonly finalize = (): void => {
+    this.end();
     this.engine.call('finalize', this.handle);
-    this.endOperation('ok', 'closed');
     this.handle = 0;
     this.connection.dependents.delete(this.finalize);
   };
@@ -398,23 +403,30 @@ export class Statement {
   }
 
   private fail(): never {
-    const error = this.connection.lastError();
-    this.engine.call('reset', this.handle);
-    this.endOperation('fail', error instanceof Error ? error.message : 'error');
+    const { connection, engine } = this;
+    const code = resultCodeName(engine.call('extended_errcode', connection.handle));
+    const error = connection.lastError();
+    engine.call('reset', this.handle);
+    this.end({ code, message: error instanceof Error ? error.message : '' });
     throw error;
   }
 
-  private beginOperation(): NonNullable<Statement['operation']> {
-    const key = --lastOperation;
-    const text = this.expandedSql.replaceAll(/\s+/g, ' ').trim();
-    this.engine.process.system.send.beginOperation(key, text.slice(0, descriptionLengthMax));
-    return { key, changesBefore: this.totalChanges(), rows: 0, first: '' };
+  private begin(): Execution {
+    const [key, sql] = [++lastKey, this.expandedSql.replace(/^[\s;]+/, '').slice(0, tracedLengthMax)];
+    this.engine.process.system.send.beginStatement(key, this.connection.key, sql);
+    return { key, sql, changesBefore: this.totalChanges(), rows: [], rowCount: 0 };
   }
 
-  private endOperation(status: 'ok' | 'fail', result: string): void {
-    if (this.operation === null) return;
-    this.engine.process.system.send.endOperation(this.operation.key, status, result.slice(0, descriptionLengthMax));
-    this.operation = null;
+  private end(error?: SqlError): void {
+    if (this.execution === null) return;
+    const { key, sql, changesBefore, rows, rowCount } = this.execution;
+    this.execution = null;
+    // SQLite has no command tags, so this follows PostgreSQL's: `UPDATE 1`, `COMMIT`.
+    const verb = /^\w*/.exec(sql)?.[0].toUpperCase() || 'OK';
+    const summary = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/.test(verb) ? `${verb} ${this.changesSince(changesBefore)}` : verb;
+    const names = this.describeColumns('name').map(String);
+    const result = { summary, columns: names.length === 0 ? undefined : names, rows, rowCount, error };
+    this.engine.process.system.send.endStatement(key, result, this.connection.isInTransaction);
   }
 }
 
