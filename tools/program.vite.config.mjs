@@ -48,6 +48,7 @@ const bundled = [
   'tdigest',
   'bintrees',
   'bcryptjs',
+  'marked',
   'seedrandom',
   'sorted-btree',
   // These packages implement gRPC reflection. They are bundled because protobufjs has an install script,

@@ -1,6 +1,6 @@
 /**
- * `detcd view`: serves the built viewer on localhost. Besides the viewer's own files, it serves only the file
- * that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
+ * `detcd view`: serves the built viewer and the docs, by default on localhost. Besides those, it serves only the
+ * file that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
  * the viewer's web worker can simulate it.
  */
 import { withoutCombinations } from '../../sim/run/deployment.ts';
@@ -9,7 +9,8 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { basename, resolve } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { type CliCommand, print } from '../shared/command.ts';
@@ -29,13 +30,14 @@ export function defineView(command: CliCommand): void {
     )
     .argument('[FILE]', "a trace, a run's folder, or a scenario to run live, such as ./my-store.ts")
     .option('--port <N>', 'the port to listen on (default: any free one)', integer(0, 65_535))
+    .option('--host [ADDRESS]', 'also serve other computers, such as phones in a classroom (default address: all)')
     .option('--no-open', 'only print the address')
     .runs(view);
 }
 
 async function view(
   path: string | undefined,
-  { port = 0, open }: { port?: number; open: boolean },
+  { port = 0, open, host }: { port?: number; open: boolean; host?: string | true },
 ): Promise<number> {
   if (path !== undefined && !existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
   const content =
@@ -43,7 +45,7 @@ async function view(
       ? startPage
       : await (/\.[cm]?[jt]s$/.test(path) ? liveContent(path) : traceContent(path));
   const handler = requireAllowedHost(
-    { fix: 'Use localhost or 127.0.0.1.' },
+    { allowed: typeof host === 'string' ? [host] : [], fix: 'Use the address that `detcd view` printed.' },
     ({ method, url = '' }, response) => {
       if (method !== 'GET') return void response.writeHead(403).end();
       const requestPath = url.replace(/\?.*/, '').replace(/^\/$/, '/index.html');
@@ -53,14 +55,36 @@ async function view(
     },
   );
   const server = createServer(handler);
-  await once(server.listen(port, '127.0.0.1'), 'listening').catch((error: unknown) => {
-    throw new UsageError(`--port ${port}: ${failureReason(error)}. Omit the flag to use any free port.`);
+  const address = host === true ? '0.0.0.0' : (host ?? '127.0.0.1');
+  await once(server.listen(port, address), 'listening').catch((error: NodeJS.ErrnoException) => {
+    throw new UsageError(
+      error.code === 'EADDRINUSE' || error.code === 'EACCES'
+        ? `--port ${port}: ${failureReason(error)}. Omit the flag to use any free port.`
+        : `--host ${address}: not an address of this computer. Use --host without an address to listen on all of them.`,
+    );
   });
-  const link = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${content.hash}`;
-  print(`The viewer is at ${link}\nPress Ctrl+C to stop.`);
+  // The browser opens a network address too, because the viewer's links and QR codes repeat its own address.
+  const [link = '', ...others] = hostsOf(address).map(
+    (name) => `http://${isIPv6(name) ? `[${name}]` : name}:${(server.address() as AddressInfo).port}/${content.hash}`,
+  );
+  const notes = others.map((other) => `It is also at ${other}\n`);
+  if (host !== undefined)
+    notes.push(`Anyone who can reach this computer can open it${path === undefined ? '' : `, and read ${path}`}.\n`);
+  print(`The viewer is at ${link}\n${notes.join('')}Press Ctrl+C to stop.`);
   if (process.stdout.isTTY && open) openInBrowser(link);
   await once(server, 'close');
   return exitCodes.passed;
+}
+
+/** Returns the names under which a listening address can be reached, the most useful first. */
+function hostsOf(address: string): string[] {
+  if (address !== '0.0.0.0' && address !== '::') return [address];
+  const external = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
+    all.filter(({ family, internal }) => family === 'IPv4' && !internal).map((each) => ({ name, ...each })),
+  );
+  // Phones cannot reach the bridges of containers and virtual machines, or a VPN.
+  const isVirtual = ({ name }: { name: string }): number => Number(/^(?:docker|br-|bridge|v[eim]|u?tun|wg)/i.test(name));
+  return [...external.toSorted((a, b) => isVirtual(a) - isVirtual(b)).map((each) => each.address), '127.0.0.1'];
 }
 
 interface ViewerContent {

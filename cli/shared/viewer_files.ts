@@ -1,4 +1,4 @@
-/** The built viewer's files, for the servers of `detcd view` and the fleet's dashboard. */
+/** The built viewer's files and the docs, for the servers of `detcd view` and the fleet's dashboard. */
 import { readFile } from 'node:fs/promises';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { extname, join } from 'node:path';
@@ -7,8 +7,9 @@ import { packageRoot } from '../../core/serve/config/package_root.ts';
 
 export const viewerFolder = fileURLToPath(new URL('dist/viz', packageRoot));
 
-/** Reads one of the viewer's files. Returns null if `path` is not one of them. */
+/** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
+  if (/^\/(?:docs\/|examples\b|[A-Z]+\.md$)/.test(path)) return (await import('./docs_pages.ts')).readDocsFile(path);
   return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
     ? readFile(join(viewerFolder, path)).catch(() => null)
     : null;
@@ -20,11 +21,15 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
   '.json': 'application/json',
+  '.png': 'image/png',
+  '.gif': 'image/gif',
 };
 
 export function headersOf(path: string): OutgoingHttpHeaders {
+  // The docs, and the examples' sources, are served as HTML.
+  const isPage = path.endsWith('.md') || /^\/examples\b/.test(path);
   return {
-    'content-type': contentTypes[extname(path)] ?? 'application/octet-stream',
+    'content-type': contentTypes[isPage ? '.html' : extname(path)] ?? 'application/octet-stream',
     'x-content-type-options': 'nosniff',
     'cache-control': 'no-cache',
   };

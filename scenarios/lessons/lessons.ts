@@ -159,23 +159,31 @@ const introLessons = [
       nemesis.heal();
     },
   ),
-  // The animation behind the headline of the viewer's start page.
-  introScenario(
-    'lesson-leaders-die',
-    'Five members repeatedly commit a put, lose their leader and elect another.',
-    [5, 1],
-    function* (nemesis, first) {
-      for (let value = 1, leader = first; leader !== 0; value++) {
-        yield* putX(nemesis, value, leader, 1, 900);
-        nemesis.crash(leader, 'keep');
-        const next = yield* nemesis.untilLeader(10_000, leader);
-        yield* nemesis.sleep(400);
-        nemesis.restart(leader);
-        yield* nemesis.sleep(700);
-        leader = next;
+  // The viewer's start page runs this without its nemesis, and the visitor injects the faults.
+  {
+    ...introScenario(
+      'lesson-leaders-die',
+      'A client keeps writing to five members, which repeatedly lose their leader and elect another.',
+      [5, 1],
+      function* (nemesis, first) {
+        for (let leader = first; leader !== 0; ) {
+          nemesis.crash(leader, 'keep');
+          const next = yield* nemesis.untilLeader(10_000, leader);
+          yield* nemesis.sleep(400);
+          nemesis.restart(leader);
+          yield* nemesis.sleep(1600);
+          leader = next;
+        }
+      },
+    ),
+    *workload(client): Script {
+      yield* client.sleep(1600);
+      for (let value = 1; ; value++) {
+        yield* client.sleep(800);
+        yield* client.put('x', String(value));
       }
     },
-  ),
+  } satisfies EtcdScenario,
 ];
 
 // --- election

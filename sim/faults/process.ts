@@ -144,7 +144,7 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
     return [
       [
         'power',
-        msg('fault/menu-power-loss', 'power loss: unsynced writes are lost'),
+        msg('fault/menu-power-loss', 'crash: power loss, unsynced writes are lost'),
         { kind: 'crash', member, mode: 'drop' },
       ],
       [

@@ -46,11 +46,12 @@ describePage('a beginner’s path', (stage) => {
         return text;
       };
 
-      // Watch one cycle of the start page's animation: a put, a crash, an election and the next put.
-      await page.locator('.behind button').click();
+      // Crash a machine of the start page's cluster, and watch two puts.
+      await page.locator('.home-tools button').click();
+      await page.locator('.home-cluster [data-lane]').first().click({ force: true });
       while (!(await look()).includes('x = 2')) await page.waitForTimeout(150); // oxlint-disable-line no-await-in-loop
 
-      await page.locator('.entry-card').first().click();
+      await page.locator('.home-actions .main').click();
       const goOn = async (): Promise<void> => {
         const next = await page.waitForSelector('.lesson-show, .lesson-turn .primary');
         await page.waitForSelector('.ring-machines circle');

@@ -47,7 +47,7 @@ describePage('an empty cluster', (stage) => {
       await waitForResult(page, /^c1: put city = Rome *done, after [\d.]+ ms$/);
       const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
       await leaderLabel(page).click({ button: 'right' });
-      await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
+      await page.getByRole('menuitem', { name: 'crash: power loss' }).click();
       await page.locator('.lane-label', { hasText: first }).filter({ hasText: 'down' }).waitFor();
 
       // Use the menu of a client's lane. The form remembers the key.

@@ -47,7 +47,7 @@ describePage('live runs and forks', (stage) => {
     expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(
       new RegExp(`^Actions for ${first}, now, at 1\\.5 s`),
     );
-    await page.getByRole('menuitem', { name: 'power loss: unsynced writes are lost' }).click();
+    await page.getByRole('menuitem', { name: 'crash: power loss' }).click();
     await page.waitForFunction(`document.querySelector('.live')?.textContent.startsWith('crash ${first}')`);
     await page.getByRole('button', { name: 'Resume' }).click();
     await page.waitForFunction(

@@ -1,34 +1,36 @@
 import { expect, it } from 'vitest';
-import { accessProblems, focusOrder } from './access.ts';
+import { accessProblems } from './access.ts';
+import { axeViolations } from './axe.ts';
 import { describePage } from './viewer_fixture.ts';
+
+const machine = (lane: number): string => `.home-cluster [data-lane="${lane}"]`;
 
 describePage('the start page', (stage) => {
   it.each([
-    [1280, 'light'],
-    [400, 'light'],
-    [1280, 'dark'],
-    [400, 'dark'],
-  ])(
-    'has its four entry points first in tab order, and nothing is clipped, at %i px, %s',
-    async (width, theme) => {
-      const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`);
-      await page.setViewportSize({ width, height: 800 });
-      await page.waitForSelector('.try a');
-      const order = await focusOrder(page);
-      expect(order.slice(0, 4).map((name) => name.split(/(?<=understand|teach|failure|report)/)[0])).toEqual([
-        'I want to understand',
-        'I teach',
-        'I have a failure',
-        'I have a swarm\u2019s report',
-      ]);
-      const last = await page.locator('.entry-card').last().boundingBox();
-      expect((last?.y ?? 800) + (last?.height ?? 0)).toBeLessThan(800);
-      expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
-      expect(await accessProblems(page)).toEqual([]);
-      expect(errors).toEqual([]);
-      await page.close();
-    },
-  );
+    [1366, 768, 'light'],
+    [390, 844, 'dark'],
+  ])('has the cluster and both entry points on its first screen, at %i x %i, %s', async (width, height, theme) => {
+    const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`, { reducedMotion: 'reduce' });
+    await page.setViewportSize({ width, height });
+    await page.waitForSelector(machine(1));
+    const wanted = page.locator('.home-actions a, .home-cluster [data-lane], .home-bar a[href^="docs/"]');
+    expect(await wanted.count()).toBe(8);
+    const boxes = await Promise.all((await wanted.all()).map((each) => each.boundingBox()));
+    expect(boxes.filter((box) => box === null || box.y + box.height > height)).toEqual([]);
+    expect(await page.locator('.home-install').innerText()).toMatch(/npm install --save-dev \S+\.tgz[^]*vitest/);
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    expect(await accessProblems(page)).toEqual([]);
+    expect(await axeViolations(page)).toEqual([]);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('explains a failing test, down to the source of a step', async () => {
+    const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.locator('.home-report .step', { hasText: 'put charged' }).first().click();
+    expect(await page.locator('.home-report .step-details').innerText()).toContain("etcd.put('charged')");
+    await page.close();
+  });
 
   it('links to the lessons, and searches scenarios by keyword', async () => {
     const { page } = await stage.browser.open(stage.home);
@@ -38,7 +40,7 @@ describePage('the start page', (stage) => {
     const found = await page.locator('.try li').count();
     expect(found).toBeGreaterThan(0);
     expect(found).toBeLessThan(all);
-    await page.locator('.entry-card').nth(1).click();
+    await page.locator('.entry-card').first().click();
     await page.waitForSelector('.lesson-card');
     expect(await page.locator('.lesson-card').count()).toBe(22);
     expect(await accessProblems(page)).toEqual([]);
@@ -64,13 +66,36 @@ describePage('the start page', (stage) => {
     await page.close();
   });
 
-  it('animates a live cluster, which respects reduced motion and stops on navigation', async () => {
+  it('stores values while a majority works, whichever faults the visitor injects', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
-    await page.waitForSelector('.behind [aria-label*="decides"]');
+    /** Clicks a machine, and returns the highest value that any machine then has. */
+    const choose = async (lane: number, working: number): Promise<number> => {
+      await page.locator(machine(lane)).click({ force: true });
+      await page.locator('.home-health', { hasText: `${working} of 5` }).waitFor();
+      const labels = await page.locator('.home-cluster [data-lane]').evaluateAll((all) => all.map(({ ariaLabel }) => ariaLabel));
+      return Math.max(...[...labels.join(' ').matchAll(/x = (\d+)/g)].map(([, value]) => Number(value)));
+    };
+    const first = await choose(1, 4);
+    await page.getByRole('radio', { name: 'Disconnect' }).check();
+    const second = await choose(2, 3);
+    expect(second).toBeGreaterThan(first);
+    await page.getByRole('radio', { name: 'Pause' }).check();
+    // A put may have been committed just before the third fault.
+    const third = await choose(3, 2);
+    expect(third).toBeLessThanOrEqual(second + 1);
+    await choose(2, 3);
+    expect(await choose(1, 4)).toBeGreaterThan(third);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('animates only on request under reduced motion, and stops its simulator on navigation', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.waitForSelector('.home-cluster [aria-label*="decides"]');
     await page.getByRole('button', { name: 'Play', exact: true }).click();
-    await page.waitForSelector('.behind [aria-label*="x = 1"]');
-    await page.getByRole('button', { name: 'Pause', exact: true }).click();
-    await page.locator('.entry-card').first().click();
+    await page.waitForSelector('.home-cluster [aria-label*="x = 1"]');
+    await page.getByRole('button', { name: 'Stop', exact: true }).click();
+    await page.getByRole('link', { name: 'Learn consensus' }).click();
     await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
     await expect
       .poll(() => page.workers().filter((each) => each.url().includes('run_worker')), { timeout: 30_000 })

@@ -1,5 +1,6 @@
 // `npm run site [-- --base /PATH/]`: builds a static site in dist/site, with the docs (VitePress), the API
-// reference (TypeDoc), the viewer and the package's tarball. docs/README.md is the table of contents. A dead
+// reference (TypeDoc), the package's tarball, and the viewer as its home page. docs/README.md is the table of
+// contents. A dead
 // link, an undocumented export or an unexported type fails the build.
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +19,7 @@ function write(path, text) {
   writeFileSync(join(pages, path), text);
 }
 
-/** Copies the docs. Each README.md becomes its folder's index.md. */
+/** Copies the docs. Each README.md becomes its folder's index.md, except at the root, which is the viewer's. */
 function copyDocuments() {
   cpSync(join(root, 'docs'), join(pages, 'docs'), {
     recursive: true,
@@ -28,9 +29,14 @@ function copyDocuments() {
   for (const path of ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...inDocs].filter((name) =>
     name.endsWith('.md'),
   ))
-    write(path.replace('README', 'index'), read(root, path).replaceAll('README.md)', 'index.md)'));
+    write(
+      path === 'README.md' ? 'overview.md' : path.replace('README', 'index'),
+      read(root, path).replaceAll(/\]\(([^)]*README\.md)/g, (_, target) =>
+        `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
+      ),
+    );
   write('examples/index.md', read(root, 'examples/README.md') + exampleSources());
-  write('index.md', read(pages, 'index.md').replace('](examples)', '](examples/index.md)'));
+  write('overview.md', read(pages, 'overview.md').replace('](examples)', '](examples/index.md)'));
   write(
     'docs/tutorials/test-your-service.md',
     read(pages, 'docs/tutorials/test-your-service.md').replace(
@@ -83,11 +89,14 @@ await import('../build.mjs');
 install(here);
 rmSync(pages, { recursive: true, force: true });
 copyDocuments();
-cpSync(join(root, 'dist/viz'), join(pages, 'public/page'), { recursive: true });
+mkdirSync(join(pages, 'public'));
+const tarball = `detcd-${manifest.version}.tgz`;
 run('npm', ['pack', '--loglevel=error', '--pack-destination', join(pages, 'public')], {
   shell,
   stdio: ['ignore', 'ignore', 'inherit'],
 });
+const home = read(root, 'dist/viz/index.html');
+const [icon] = /data:image[^"]*/.exec(home);
 const config = {
   title: 'detcd',
   description: manifest.description,
@@ -97,12 +106,17 @@ const config = {
   // The docs are plain Markdown, so a placeholder such as <NAME> must not be parsed as HTML.
   markdown: { html: false, attrs: { disable: true } },
   vite: { build: { chunkSizeWarningLimit: 2000 } },
+  head: [['link', { rel: 'icon', href: icon }]],
   themeConfig: {
+    logo: { src: icon, alt: '' },
+    // A target makes VitePress load the page instead of routing to it.
+    logoLink: { link: base, target: '_self' },
     nav: [
-      { text: 'Documents', link: '/docs/' },
+      { text: 'Overview', link: '/overview' },
+      { text: 'Docs', link: '/docs/' },
       { text: 'Examples', link: '/examples/' },
-      { text: 'Viewer', link: '/page/index.html', target: '_self' },
-      { text: 'Download', link: `${base}detcd-${manifest.version}.tgz`, target: '_self' },
+      { text: 'Lessons', link: '/#lessons', target: '_self' },
+      { text: 'Download', link: `${base}${tarball}`, target: '_self' },
     ],
     sidebar: sidebar(await buildReference()),
     search: { provider: 'local' },
@@ -114,4 +128,9 @@ run(process.execPath, [join(here, 'node_modules/vitepress/bin/vitepress.js'), 'b
   // Otherwise VitePress would treat the link to the tarball as a link to a page.
   env: { ...process.env, VITE_EXTRA_EXTENSIONS: 'tgz' },
 });
+cpSync(join(root, 'dist/viz'), join(root, 'dist/site'), { recursive: true });
+writeFileSync(
+  join(root, 'dist/site/index.html'),
+  home.replace('<title>', `<meta name="detcd-tarball" content="${tarball}" />\n    <title>`),
+);
 process.stdout.write('the site is in dist/site\n');

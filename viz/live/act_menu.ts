@@ -17,7 +17,8 @@ export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | n
 
 const besidePx = 16;
 
-interface MenuRequest {
+/** The contents and the place of a menu. */
+export interface MenuRequest {
   /** The target's name, such as "n2" or "n1 → n3". */
   readonly name: string;
   /** When the action takes effect, such as "now, at 3.214 s". */

@@ -116,13 +116,24 @@ function allActsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
   const { member } = target;
   const own = inOrder(actsWith(target));
   const isProcess = ({ group }: MenuAction): boolean => group === 'Process';
-  return [
+  const all = [
     ...own.filter(isProcess),
     ...(!shape.hasEtcdClients ? [] : callActs(t`Send it a request`, 1, member, ['put', 'get'])),
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
+  const basic = basicIds[target.life].flatMap((id) => all.filter((act) => act.id === id));
+  return [...basic.map((act) => ({ ...act, group: basicGroup })), ...all.filter((act) => !basic.includes(act))];
 }
+
+/** The group with which a machine's menu starts: crash, partition and pause, or what repairs them. */
+export const basicGroup = translatable('Basic faults');
+
+const basicIds: Readonly<Record<LifeState, readonly string[]>> = {
+  up: ['power', 'isolate', 'pause', 'heal-links'],
+  paused: ['resume', 'power', 'isolate', 'heal-links'],
+  down: ['restart', 'isolate', 'heal-links'],
+};
 
 /** The menu order, by action id. Unlisted actions come last. */
 const places = (
@@ -182,7 +193,7 @@ function partitionActs(member: number, { machines, clients, names }: ClusterShap
   if (others.length > 0)
     acts.push({
       id: 'isolate',
-      label: t`isolate from the other members`,
+      label: t`partition: isolate from the other members`,
       group,
       actions: partition([member], others),
     });

@@ -15,8 +15,8 @@ import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t, translatedMessage } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import type { StageTarget } from '../panels/stage.ts';
-import { ActMenu, type MenuPlace, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
-import { type MenuAction, actsOn, type CallStart, shapeOf, type Target, targetName } from './acts.ts';
+import { ActMenu, type MenuPlace, type MenuRequest, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
+import { type MenuAction, actsOn, basicGroup, type CallStart, shapeOf, type Target, targetName } from './acts.ts';
 import { callResultList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { type LiveRun, speeds, speedText } from './live_run.ts';
@@ -96,7 +96,7 @@ export class RunControls {
   actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
     const { model } = this.view.session;
     const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
-    if (delayMs === 0) return this.openMenu(target, atNs, box);
+    if (delayMs === 0) return target.kind === 'member' ? this.openBasicMenu(target, atNs, box) : this.openMenu(target, atNs, box);
     const settings = { delayMinNs: delayMs * 1e6 };
     const actions: MenuAction['actions'] = [
       { kind: 'link', from: [lane], to: [to], settings },
@@ -243,8 +243,6 @@ export class RunControls {
     const { model } = this.view.session;
     const shape = shapeOf(model.info.lanes);
     const live = this.workspace.underway?.live;
-    const when =
-      past || live === undefined ? t`from ${moment(atNs)} on, as a fork` : t`now, at ${moment(live.nowNs)}`;
     // A member's menu depends on whether it is up, down or paused. Use its state at the time when the action
     // will take effect, which in a live run is now rather than the clicked time.
     const meant =
@@ -261,15 +259,29 @@ export class RunControls {
         label: t`at ${moment(atNs)}, as a fork`,
         open: () => this.openMenu(meant, atNs, at, true),
       });
-    this.menu.open({
-      name: targetName(meant, shape),
-      when,
-      acts: actsOn(meant, shape),
-      more,
+    this.showMenu(meant, atNs, past, { acts: actsOn(meant, shape), more, at });
+  }
+
+  /** Opens a short menu, which leaves the animation visible. Its last entry opens the whole one. */
+  private openBasicMenu(target: Target, atNs: number, at: MenuPlace): void {
+    const all = actsOn(target, shapeOf(this.view.session.model.info.lanes));
+    this.showMenu(target, atNs, this.workspace.underway === null, {
+      acts: all.filter(({ group }) => group === basicGroup),
+      more: [{ label: t`more faults and requests`, open: () => this.openMenu(target, atNs, at) }],
       at,
+    });
+  }
+
+  private showMenu(target: Target, atNs: number, past: boolean, entries: Pick<MenuRequest, 'acts' | 'more' | 'at'>): void {
+    const name = targetName(target, shapeOf(this.view.session.model.info.lanes));
+    const live = past ? undefined : this.workspace.underway?.live;
+    this.menu.open({
+      ...entries,
+      name,
+      when: live === undefined ? t`from ${moment(atNs)} on, as a fork` : t`now, at ${moment(live.nowNs)}`,
       choose: (act) => {
         if (act.form !== undefined) this.openCall(act.form, atNs, past);
-        else if (past || live === undefined) this.promptFork(act.actions, targetName(meant, shape), atNs);
+        else if (live === undefined) this.promptFork(act.actions, name, atNs);
         else void this.actNow(act.actions);
       },
     });

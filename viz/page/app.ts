@@ -283,7 +283,7 @@ class App {
     const scenarios = liveScenarios(this.starting.signal).then((found) => found.scenarios);
     replaceChildren(
       this.root,
-      startPage(() => this.picker.click(), scenarios, failure),
+      startPage(() => this.picker.click(), scenarios, failure, this.theme),
     );
     prepareReading();
   }

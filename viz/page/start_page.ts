@@ -1,15 +1,18 @@
-/** The start page, shown when no run is open. Loaded on demand. */
-import { h, replaceChildren, svg } from '../drawing/dom.ts';
-import { phoneShape, Ring } from '../drawing/ring.ts';
-import { palettes } from '../drawing/theme.ts';
-import { LiveRun } from '../live/live_run.ts';
+/**
+ * The start page, shown when no run is open. It is also the home page of the documentation site. Loaded on demand.
+ */
+import { version } from '../../core/version.ts';
+import { button, h, replaceChildren, svg } from '../drawing/dom.ts';
+import type { Theme } from '../drawing/theme.ts';
 import { busyCluster } from '../live/live_start.ts';
-import { translatable, t, translated } from '../model/text.ts';
+import { translatable, reasonOf, t, translated } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
-import { advancePlayback, newsAt } from '../panels/stage.ts';
 import { languageSwitch, logo } from './header.ts';
+import { runHomeCluster } from './home_cluster.ts';
+import { exampleSection } from './home_example.ts';
 import '../style/live.css';
 import '../style/pages.css';
+import '../style/home.css';
 
 /** A file that could not be opened, and the reason. */
 export interface LoadFailure {
@@ -43,69 +46,108 @@ const failingRuns = [
   },
 ];
 
-/** The introduction, written for beginners. */
-const welcome = () => ({
-  headline: t`Watch machines agree. `,
-  dare: t`Then break them.`,
-  lead: t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, breaks it, and checks every answer.`,
-  wish: t`I want to understand`,
-  pitch: t`How do computers agree? Five short lessons, from zero.`,
-  begin: t`Begin`,
-});
+/** Returns a link to a page of the documentation, or nothing in a saved file, which has no server. */
+function docsLink(page: string, label: string, kind = ''): HTMLElement[] {
+  return location.protocol === 'file:' ? [] : [h('a', { href: `docs/${page}.html`, class: kind }, label)];
+}
 
 /**
- * Renders the introduction, four cards that link to the main features, and the scenario catalogue. `pick`
- * opens the file picker. `scenarios` resolves to an empty list if there is no simulator. Content that needs
- * `scenarios` is appended at the end of the page, to avoid layout shifts.
+ * Renders the introduction with a live cluster, a failing test, links to the main features, and the scenario
+ * catalogue. `pick` opens the file picker. `scenarios` resolves to an empty list if there is no simulator. Content
+ * that needs `scenarios` has its space reserved or comes last, to avoid layout shifts.
  */
 export function startPage(
   pick: () => void,
   scenarios: Promise<readonly CatalogueEntry[]>,
   failure: LoadFailure | null,
+  theme: Theme,
 ): HTMLElement {
+  const cluster = h('section', { class: 'home-cluster', 'aria-label': t`Live machines` });
   const more = h(
     'nav',
     { class: 'more-links', 'aria-label': t`More to see` },
     h('a', { href: '#gallery' }, t`Known bugs, each with a minimal scenario`),
   );
-  const { headline, dare, lead } = welcome();
-  // The first screen avoids technical terms. The content below it uses them.
-  const first = h(
+  const card = h(
     'div',
-    { class: 'first-screen' },
+    { class: 'wide-card' },
     h(
       'div',
-      { class: 'headline' },
-      logo(),
-      h('h1', {}, headline, h('br', {}), dare),
-      h('p', { class: 'lead' }, lead),
+      { class: 'first-screen' },
+      topBar(theme),
+      failure === null ? null : errorBox(failure),
+      h('div', { class: 'hero' }, introduction(), cluster, installLine()),
     ),
-    failure === null ? null : errorBox(failure),
+    exampleSection([
+      ...docsLink('tutorials/test-your-service', t`Test your service`),
+      ...docsLink('tutorials/test-with-postgres', t`Test with PostgreSQL`),
+    ]),
+    h('h2', {}, t`Teach and explore`),
     h('div', { class: 'entry-cards' }, ...entryCards(pick)),
-    languageSwitch(),
-    h('h2', {}, t`More, for those who know the subject \u2193`),
+    more,
   );
-  const card = h('div', { class: 'wide-card' }, first, more);
   void scenarios.then((found) => {
-    if (found.length > 0) {
-      more.append(
-        h(
-          'a',
-          { href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads' },
-          t`A stale read: find out why in three minutes`,
-        ),
-        h('a', { href: '#live=on' }, t`An empty cluster, live`),
-      );
-      card.append(startForm(found), catalogueOf(linksTo(found)));
-      // The animation is decorative, so ignore its errors.
-      runBehind(first).catch(() => undefined);
-    }
-    card.append(
-      h('h2', {}, t`On the command line`),
-      h('pre', {}, 'npx detcd run leader-isolated --seed 42 --out runs\nnpx detcd swarm --time 10m'),
+    if (found.length === 0) return;
+    more.append(
+      h(
+        'a',
+        { href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads' },
+        t`A stale read: find out why in three minutes`,
+      ),
+      h('a', { href: '#live=on&stage' }, t`An idle cluster with all faults, live`),
+      h('a', { href: '#inside' }, t`Inside one member: WAL, page cache and B+tree`),
+    );
+    card.append(startForm(found), catalogueOf(linksTo(found)));
+    runHomeCluster(cluster, theme).catch((error: unknown) =>
+      cluster.append(errorBox({ name: t`Live machines`, reason: reasonOf(error) })),
     );
   });
   return h('main', { class: 'start front' }, card);
+}
+
+function topBar(theme: Theme): HTMLElement {
+  return h(
+    'nav',
+    { class: 'home-bar', 'aria-label': t`Main` },
+    logo(),
+    h('a', { href: '#lessons' }, t`Lessons`),
+    h('a', { href: '#challenges', class: 'if-wide' }, t`Challenges`),
+    ...docsLink('index', t`Docs`),
+    languageSwitch(),
+    button('\u25d0', t`Light or dark`, () => theme.toggle()),
+  );
+}
+
+/** The first screen avoids technical terms. The content below it uses them. */
+function introduction(): HTMLElement {
+  return h(
+    'div',
+    { class: 'headline' },
+    h('h1', {}, t`Watch machines agree. `, h('br', {}), t`Then break them.`),
+    h(
+      'p',
+      { class: 'lead' },
+      t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, or your own program, breaks it, and replays every failure exactly.`,
+    ),
+    h(
+      'p',
+      { class: 'home-actions' },
+      h('a', { href: '#lesson=agree', class: 'main' }, t`Learn consensus`),
+      ...docsLink('tutorials/test-your-service', t`Test my program`),
+    ),
+  );
+}
+
+/** The documentation site has the package's tarball, and names it in a `<meta>` element. */
+function installLine(): HTMLElement {
+  const tarball = document.querySelector<HTMLMetaElement>('meta[name="detcd-tarball"]')?.content;
+  const source = tarball === undefined ? `./detcd-${version}.tgz` : new URL(tarball, location.href).href;
+  return h(
+    'div',
+    { class: 'home-install' },
+    h('pre', {}, h('code', {}, `npm install --save-dev ${source}`)),
+    h('p', {}, t`For vitest, Jest and other test runners. `, ...docsLink('how-to/install', t`How to install`)),
+  );
 }
 
 function linksTo(scenarios: readonly CatalogueEntry[]): readonly ScenarioLink[] {
@@ -126,7 +168,7 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly ScenarioLink[] 
 }
 
 /**
- * Returns one entry point each for beginners, teachers, users with a failing trace and users with swarm
+ * Returns one entry point each for teachers, students, users with a failing trace and users with swarm
  * results.
  */
 function entryCards(pick: () => void): HTMLElement[] {
@@ -147,21 +189,20 @@ function entryCards(pick: () => void): HTMLElement[] {
       ? h('button', { type: 'button', class: 'entry-card drop takes', onclick: pick }, ...inside)
       : h('a', { class: 'entry-card', href: to }, ...inside);
   };
-  const { wish, pitch, begin } = welcome();
   return [
-    entryCard(
-      '#lesson=agree',
-      'M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15',
-      wish,
-      pitch,
-      begin,
-    ),
     entryCard(
       '#lessons',
       'M3 3 H29 V19 H3 Z M16 19 V23 M10 27 L16 23 L22 27 M9 14 L14 9 L18 12 L23 7',
       t`I teach`,
       t`All lessons, a presenter mode with notes, clips for slides, one file for offline use.`,
       t`See the lessons`,
+    ),
+    entryCard(
+      '#challenges',
+      'M7 27 V3 M7 4 H26 L21 10 L26 16 H7',
+      t`I want a challenge`,
+      t`Break a guarantee with a few faults of your own. The checkers keep the score.`,
+      t`See the challenges`,
     ),
     entryCard(
       null,
@@ -178,58 +219,6 @@ function entryCards(pick: () => void): HTMLElement[] {
       t`Choose results`,
     ),
   ];
-}
-
-// --- The animated cluster next to the headline
-
-const behind = { scenario: 'lesson-leaders-die', seed: '1', options: { durationMs: 120_000 } };
-/** The virtual time at which the start page's animation begins. The cluster has elected a leader by then. */
-const behindFromNs = 2_200_000_000;
-/** The virtual time by which the simulation stays ahead of the animation. */
-const aheadNs = 100_000_000;
-/** Limits the animation to about 30 frames per second. */
-const frameMsMin = 30;
-
-/**
- * Runs a simulated cluster and animates it until the start page closes. The animation is appended last, so
- * that it comes last in tab order, and CSS moves it to the top.
- */
-async function runBehind(place: HTMLElement): Promise<void> {
-  const live = await LiveRun.open(behind, null, behindFromNs + aheadNs);
-  const picture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
-  const news = h('span', {});
-  let isPlaying = !matchMedia('(prefers-reduced-motion: reduce)').matches;
-  let [atNs, lastMs, isFetching] = [behindFromNs, 0, false];
-  const go = h('button', { type: 'button', class: 'plain', onclick: () => (isPlaying = !isPlaying) });
-  const draw = (): void => {
-    const palette = palettes[document.documentElement.dataset['theme'] === 'dark' ? 'dark' : 'light'];
-    new Ring(picture, live.model, atNs, {
-      palette,
-      isUpright: false,
-      plain: 'glance',
-      phone: phoneShape(picture),
-    }).draw();
-    news.textContent = newsAt(live.model, atNs, 'glance');
-  };
-  const turn = (nowMs: number): void => {
-    if (!place.isConnected) return live.close();
-    requestAnimationFrame(turn);
-    const label = isPlaying ? t`Pause` : t`Play`;
-    if (go.textContent !== label) go.textContent = label;
-    if (!isPlaying || nowMs - lastMs < frameMsMin) return;
-    const { model } = live;
-    atNs = Math.min(model.durationNs, advancePlayback(model, atNs, Math.min(100, nowMs - lastMs), 'glance'));
-    if (live.over && atNs >= model.durationNs) atNs = behindFromNs;
-    lastMs = nowMs;
-    if (!isFetching && model.durationNs - atNs < aheadNs) {
-      isFetching = true;
-      void live.until(() => false, aheadNs).finally(() => (isFetching = false));
-    }
-    draw();
-  };
-  place.append(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, t`live`), news, go)));
-  draw();
-  turn(performance.now());
 }
 
 function icon(path: string): SVGElement {

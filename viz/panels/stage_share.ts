@@ -71,7 +71,12 @@ function links(link: string, status: HTMLElement): HTMLElement {
     return h('div', { class: 'share-line' }, h('label', {}, name, field), copier);
   };
   const lines = h('div', {}, line(t`Link`, link), line(t`Frame for a slide or a page`, frame));
-  return h('div', { class: 'share-links' }, qrCode(link), lines);
+  const { protocol, hostname } = new URL(link);
+  if (protocol !== 'file:' && !/^(?:localhost|127\.[\d.]+|\[::1\])$/.test(hostname))
+    return h('div', { class: 'share-links' }, qrCode(link), lines);
+  const advice = t`This link works only on this computer. For a QR code that phones on your network can open, start the viewer with \`detcd view --host\`.`;
+  lines.append(h('p', { class: 'share-local' }, advice));
+  return h('div', { class: 'share-links' }, lines);
 }
 
 /** Draws a QR code with its required quiet zone. It is black on white in every theme. */

@@ -1,0 +1,53 @@
+/** `detcd view`: its addresses, and the docs that it serves. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { headersOf, readViewerFile } from '../../cli/shared/viewer_files.ts';
+import { root } from '../tidy/sources.ts';
+import { bin } from './run_here.ts';
+
+async function serve(...flags: string[]): Promise<URL> {
+  const server = spawn(process.execPath, [bin, 'view', '--no-open', ...flags]);
+  onTestFinished(() => void server.kill());
+  return new URL(/http\S+/.exec(String(await once(server.stdout, 'data')))?.[0] ?? '');
+}
+
+const external = Object.values(networkInterfaces())
+  .flatMap((all = []) => all.filter(({ family, internal }) => family === 'IPv4' && !internal))
+  .map(({ address }) => address);
+
+it.runIf(external.length > 0)('is reachable from the network only with --host', async () => {
+  const [local, shared] = await Promise.all([serve(), serve('--host')]);
+  expect(external).toContain(shared.hostname);
+  expect((await fetch(shared)).status).toBe(200);
+  await expect(fetch(`http://${shared.hostname}:${local.port}/`)).rejects.toThrow('fetch failed');
+});
+
+it('rejects an address of another computer', () => {
+  const { status, stderr } = spawnSync(process.execPath, [bin, 'view', '--host', '203.0.113.7'], { encoding: 'utf8' });
+  expect(status).toBe(2);
+  expect(stderr).toContain('--host 203.0.113.7: not an address of this computer');
+});
+
+it('serves every page of the docs that the start page links to', async () => {
+  const source = readFileSync(join(root, 'viz/page/start_page.ts'), 'utf8');
+  const paths = [...source.matchAll(/docsLink\('([^']+)'/g)].map(([, page]) => `/docs/${page}.html`);
+  expect(paths.length).toBeGreaterThan(3);
+  const pages = await Promise.all(paths.map(readViewerFile));
+  expect(paths.filter((_, at) => !String(pages[at]).includes('<h1 id='))).toEqual([]);
+});
+
+it('renders Markdown with the anchors that links use, and serves pictures and examples', async () => {
+  expect(String(await readViewerFile('/docs/reference/faults.md'))).toContain('<h2 id="io-boundaries">');
+  expect((await readViewerFile('/docs/report.png'))?.subarray(1, 4).toString()).toBe('PNG');
+  expect(String(await readViewerFile('/examples/retries'))).toContain('href="retries/retries.test.ts"');
+  expect(headersOf('/README.md')['content-type']).toContain('text/html');
+});
+
+it.each(['/docs/../package.json', '/docs/%2e%2e/package.json', '/examples/node_modules/.package-lock.json', '/package.json'])(
+  'does not serve %s',
+  async (path) => expect(await readViewerFile(path)).toBeNull(),
+);
