@@ -37,10 +37,14 @@ import { explained, explainedShrunk } from './explained_run.ts';
 import { formatExplanation, formatMarkdown } from './explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 
+export { go, type GoMachine, type GoOptions, type GoService, type PerMachine } from '../runtimes/go/go.ts';
+export { hasGo } from '../runtimes/go/toolchain.ts';
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
 export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
-export { redis, type RedisOptions } from '../services/redis/service.ts';
+export type { RedisDirectives, RedisOptions } from '../services/redis/config.ts';
+export type { RedisCommandOptions, RedisReply, RedisState } from '../services/redis/queries.ts';
+export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
 export * from './pure/index.ts';
 export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
