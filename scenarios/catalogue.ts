@@ -1,11 +1,14 @@
 import type { CompleteScenario } from '../sim/run/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
+import { challengeScenarios } from './lessons/challenges.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './etcd/index.ts';
 import { comparingLessons } from './models/failover.ts';
 import { modelScenarios } from './models/index.ts';
+import { leaderRemovesItself } from './upstream/leader_removes_itself.ts';
+import { upstreamUpgrade } from './upstream/upgrade.ts';
 
 export { catalogue };
 
@@ -22,11 +25,15 @@ export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...model
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
   ...storageScenarios,
+  ...challengeScenarios,
   ...comparingLessons,
   ...recordedScenarios(allScenarios),
   emptyCluster,
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
+
+/** Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to fail. */
+const upstreamScenarios: readonly CompleteScenario[] = [upstreamUpgrade, leaderRemovesItself];
 
 /**
  * Returns the built-in scenario with this name (see `detcd list`), or undefined if there is none.
@@ -37,5 +44,5 @@ export const unlisted: readonly CompleteScenario[] = [
  * console.log(findScenario('hung-leader')?.description);
  */
 export function findScenario(name: string): CompleteScenario | undefined {
-  return [...allScenarios, ...unlisted].find((scenario) => scenario.name === name);
+  return [...allScenarios, ...unlisted, ...upstreamScenarios].find((scenario) => scenario.name === name);
 }

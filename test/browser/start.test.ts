@@ -42,7 +42,7 @@ describePage('the start page', (stage) => {
     expect(found).toBeLessThan(all);
     await page.locator('.entry-card').first().click();
     await page.waitForSelector('.lesson-card');
-    expect(await page.locator('.lesson-card').count()).toBe(22);
+    expect(await page.locator('.lesson-card').count()).toBe(25);
     expect(await accessProblems(page)).toEqual([]);
     await page.close();
   });

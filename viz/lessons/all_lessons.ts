@@ -5,19 +5,22 @@ import type { Lesson } from './lesson.ts';
 import { figure8, fsyncLoss, replication } from './log.ts';
 import { membershipChange, snapshotInstall } from './members.ts';
 import { otherSystems } from './other_systems.ts';
+import { mvcc, writeAheadLog } from './storage.ts';
 import { v2Watch, watchResume } from './watches.ts';
 
 /** All lessons, in the recommended order. */
 export const lessons: readonly Lesson[] = [
   ...fromZero,
   election,
-  replication,
   splitVote,
   preVote,
+  replication,
+  writeAheadLog,
   fsyncLoss,
   snapshotInstall,
   membershipChange,
   readIndex,
+  mvcc,
   watchResume,
   leaseExpiry,
   v2Watch,

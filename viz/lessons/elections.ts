@@ -1,4 +1,7 @@
-/** Lessons on elections: a normal one, a split vote, and a disruptive one that PreVote prevents. */
+/**
+ * Lessons on elections: a normal one and a split vote, both as in the Raft paper, and then PreVote as a
+ * refinement.
+ */
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -18,6 +21,7 @@ import {
   onItsLane,
   returns,
   returnsLater,
+  sent,
   type Scene,
   stateOf,
   thereafter,
@@ -30,49 +34,52 @@ export const election: Lesson = {
   id: 'election',
   title: 'A leader is elected',
   summary: 'How members elect a leader, and how they replace it when it fails.',
+  shows: { subjects: ['log'] },
   runs: [{ name: 'election', scenario: 'lesson-election', seed: '1' }],
   steps: [
     {
       title: 'An election timer expires',
       waits: 'the first timer to expire',
-      when: becomes('preCandidate'),
+      when: becomes('candidate'),
       stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
+      shows: { subjects: [] },
+      terms: [
+        'A *member* is a machine that follows Raft’s rules. The members form a *cluster*.',
+        'A member’s *timeout* is the length of its timer. It *times out* when the timer ends.',
+      ],
       text: ({ run, at }) =>
         t`Three members have started. Each waits for a message from a leader, with a random timeout of 1 to 2 seconds. No message arrives. The first member to time out is ${laneNameAt(run, at)}.`,
       question: {
         prompt: ({ run, at }) => t`What does ${laneNameAt(run, at)} do first?`,
         choices: [
           'It increments its term and votes for itself',
-          'It asks whether the others would vote for it, without changing its term',
-          'It becomes leader, because it was first',
+          'It declares itself leader of the current term',
+          'It waits until a second member times out',
         ],
-        right: 1,
+        right: 0,
       },
-      reveal: delivered('MsgPreVoteResp'),
+      reveal: sent('MsgVote'),
       answer: ({ run, at }) =>
-        t`${laneNameAt(run, at)} first requests pre-votes. Its term does not change, so a member that has only lost its connection can’t disrupt the cluster. The others grant their pre-votes, because they have no leader either.`,
+        t`${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')} and votes for itself. It saves both on its disk, and only then requests votes.`,
       assert: {
-        claim: 'No member’s term increased during the pre-vote.',
+        claim: 'The candidate requested votes in its new term.',
         holds: ({ run, at, shown }) =>
-          count(
-            run,
-            event('role', (r, e) => arg(r, e, 'role', 'term') > arg(r, at, 'role', 'term')),
-            at,
-            shown,
-          ) === 0,
+          laneOf(run, shown) === laneOf(run, at) &&
+          arg(run, shown, 'send', 'term') === arg(run, at, 'role', 'term'),
       },
     },
     {
-      title: 'It becomes a candidate',
-      waits: 'the first candidate',
-      when: becomes('candidate'),
+      title: 'The votes are counted',
+      waits: 'a vote request to arrive',
+      when: delivered('MsgVote'),
       camera: { beforeMs: 25, afterMs: 6 },
+      shows: { subjects: [] },
       text: ({ run, at }) =>
-        t`Now ${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')}, votes for itself, persists both to disk, and only then requests votes.`,
+        t`The request reaches ${laneNameAt(run, at)}, which has not voted in this term. The dots above the candidate count its votes.`,
       question: {
-        prompt: 'There are three members. How many votes does it need, including its own?',
-        choices: ['Three', 'Two', 'One, if there is no other candidate'],
+        prompt: 'There are three members. How many votes does the candidate need, including its own?',
+        choices: ['Three: every member', 'Two: a majority', 'One, if it has no rival'],
         right: 1,
       },
       reveal: becomes('leader'),
@@ -80,8 +87,7 @@ export const election: Lesson = {
         t`One more vote makes two of three, so ${laneNameAt(run, shown)} becomes leader without waiting for the third. Any two majorities share a member, and each member votes once per term, so a term has at most one leader.`,
       assert: {
         claim: 'It became leader on the first vote response.',
-        holds: ({ run, at, shown }) =>
-          laneOf(run, at) === laneOf(run, shown) && count(run, delivered('MsgVoteResp'), at, shown) === 1,
+        holds: ({ run, at, shown }) => count(run, delivered('MsgVoteResp'), at, shown) === 1,
       },
     },
     {
@@ -89,21 +95,25 @@ export const election: Lesson = {
       waits: 'the leader to crash',
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 150 },
+      terms: [
+        'A member that *crashes* dies: it loses its memory, but keeps its disk.',
+        'These members run *etcd*, a program that stores values under names, or *keys*.',
+      ],
       text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop.`,
       question: {
         prompt: 'When do the others act?',
         choices: [
           'Immediately: they see that the connection broke',
-          'When no heartbeat has arrived for an election timeout',
-          'When a client complains',
+          'After a timeout without any heartbeat',
+          'When a client reports that its write failed',
         ],
         right: 1,
       },
-      reveal: becomes('preCandidate'),
+      reveal: becomes('candidate'),
       answer: ({ run, at, shown }) =>
-        t`${between(run, at, shown)} later, ${laneNameAt(run, shown)} reaches its election timeout without a heartbeat and starts a pre-vote. Until there is a new leader, no client can write.`,
+        t`${between(run, at, shown)} later, ${laneNameAt(run, shown)} reaches its election timeout without a heartbeat and becomes a candidate. Until there is a new leader, no client can write.`,
       assert: {
-        claim: 'One election timeout, about 1 to 2 s, passed between the crash and the first pre-vote.',
+        claim: 'One election timeout, about 1 to 2 s, passed between the crash and the next election.',
         holds: ({ run, at, shown }) => {
           const ns = nsOf(run, shown) - nsOf(run, at);
           return ns > 850_000_000 && ns < 2_100_000_000;
@@ -115,14 +125,15 @@ export const election: Lesson = {
       waits: 'the crashed member to restart',
       when: event('boot'),
       camera: { beforeMs: 200, afterMs: 60 },
+      terms: ['A leader *steps down* when it stops leading.'],
       text: ({ run, at }) =>
         t`There is a new leader in a higher term. ${laneNameAt(run, at)} restarts from the state on its disk: its log, and term 2.`,
       question: {
         prompt: 'What is its role now?',
         choices: [
-          'Leader, as before the crash',
-          'Follower, and it follows the new leader from the first message',
-          'Candidate, to regain leadership',
+          'Leader, because its disk says that it was elected',
+          'Follower, until it times out or hears a leader',
+          'Candidate, so that it can regain its leadership',
         ],
         right: 1,
       },
@@ -158,6 +169,7 @@ export const splitVote: Lesson = {
   id: 'split-vote',
   title: 'The votes are split',
   summary: 'Why a term can end without a leader, and why that does not repeat forever.',
+  shows: { subjects: [] },
   runs: [{ name: 'split vote', scenario: 'lesson-split-vote', seed: '5' }],
   steps: [
     {
@@ -168,7 +180,11 @@ export const splitVote: Lesson = {
       text: 'Four members run on a slow network: every message takes 0.1 s, which is the interval between two heartbeats. The leader crashes. A second member’s timer may expire before the first candidate’s vote requests arrive.',
       question: {
         prompt: 'How many votes does a candidate need now?',
-        choices: ['Two: a majority of the three that are left', 'Three: a majority of four', 'Four'],
+        choices: [
+          'Two: a majority of those left',
+          'Three: a majority of all four',
+          'One more than any other candidate',
+        ],
         right: 1,
       },
       reveal: thereafter(campaigns, thereafter(campaigns, campaigns)),
@@ -193,9 +209,9 @@ export const splitVote: Lesson = {
       question: {
         prompt: 'How does this term end?',
         choices: [
-          'The member with the longest log wins',
-          'Without a leader: no candidate can get three votes',
-          'Three leaders',
+          'The candidate with the longest log wins it',
+          'No candidate wins, and it has no leader',
+          'The candidate that asked first wins it',
         ],
         right: 1,
       },
@@ -212,17 +228,20 @@ export const splitVote: Lesson = {
     },
     {
       title: 'Another attempt',
-      waits: 'the next pre-vote',
-      when: becomes('preCandidate'),
+      waits: 'the next candidate',
+      when: campaigns,
       camera: { beforeMs: 300, afterMs: 30 },
+      terms: [
+        'A *split vote* is an election that no candidate wins. *Latency* is the time that a message takes.',
+      ],
       text: ({ run, at }) =>
         t`Some time later ${laneNameAt(run, at)} tries again. Nothing about the network has changed.`,
       question: {
         prompt: 'Why should it go better this time?',
         choices: [
-          'The others have learned to wait for it',
-          'Each member picks a new random timeout, and this one expired well before the rest',
-          'It has the highest id',
+          'Members that lost once no longer stand',
+          'Each member drew a new random timeout',
+          'A tie goes to the member with the highest id',
         ],
         right: 1,
       },
@@ -232,11 +251,11 @@ export const splitVote: Lesson = {
       assert: {
         claim: 'The term that produced a leader had only one candidate.',
         holds: (scene) =>
-          candidaciesOf(scene).length === 1 && nsOf(scene.run, scene.shown) > nsOf(scene.run, scene.at),
+          candidaciesOf(scene).length === 0 && laneOf(scene.run, scene.shown) === laneOf(scene.run, scene.at),
       },
     },
   ],
-  end: 'Safety never depends on timing, but liveness does. Random timeouts ensure that eventually there is only a single candidate.',
+  end: '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does. Random timeouts ensure that eventually there is only a single candidate.',
 };
 
 // --- Lesson: a partition with and without PreVote
@@ -262,6 +281,7 @@ export const preVote: Lesson = {
   id: 'prevote',
   title: 'A partition, with PreVote and without',
   summary: 'Why a partitioned member can disrupt the cluster when it rejoins, and how PreVote prevents that.',
+  shows: { subjects: [] },
   runs: [
     { name: 'without PreVote', scenario: 'lesson-prevote-off', seed: '7' },
     { name: 'with PreVote', scenario: 'lesson-prevote-on', seed: '7' },
@@ -273,14 +293,18 @@ export const preVote: Lesson = {
       waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 400, afterMs: 400 },
+      terms: [
+        'A *partition* is a break in the network. It *heals* when the network is repaired.',
+        '*PreVote* refines the election that you know. Before a member becomes a candidate, it asks for *pre-votes*.',
+      ],
       text: ({ run }) =>
         t`Two clusters run the same scenario: the first without PreVote, the second with it. In both, ${nameOf(run, isolated(run))} is partitioned from the other two for 5 s. The leader is on the other side, and still has a majority.`,
       question: {
         prompt: ({ run }) => t`Without PreVote: what does ${nameOf(run, isolated(run))} do?`,
         choices: [
-          'It waits quietly',
-          'It starts an election at every timeout, and increments its term each time',
-          'It starts one election, then waits',
+          'It remains a follower until a leader reaches it',
+          'It starts a new election at every timeout',
+          'It elects itself, as the only member it can see',
         ],
         right: 1,
       },
@@ -308,7 +332,11 @@ export const preVote: Lesson = {
         t`With PreVote, ${laneNameAt(run, at)} first asks whether the others would vote for it. It gets no response, because its requests are dropped.`,
       question: {
         prompt: 'What is its term when the partition heals?',
-        choices: ['As high as without PreVote', 'The same as before the partition', 'None'],
+        choices: [
+          'As high as without PreVote',
+          'The same as before the partition',
+          'One higher than before the partition',
+        ],
         right: 1,
       },
       reveal: injected('heal'),
@@ -335,9 +363,9 @@ export const preVote: Lesson = {
       question: {
         prompt: 'What happens then?',
         choices: [
-          'It follows the leader, which has the majority',
-          'It responds with its higher term, and the leader must step down',
-          'The two ignore each other',
+          'It goes back to the lower term, and follows the leader',
+          'It responds with its term, and the leader steps down',
+          'It becomes leader at once, as its term is the highest',
         ],
         right: 1,
       },
@@ -359,9 +387,9 @@ export const preVote: Lesson = {
       question: {
         prompt: 'What happens this time?',
         choices: [
-          'There is an election here too',
-          'It follows, and nothing else happens',
-          'It must be restarted',
+          'It wins the election that it was asking for',
+          'It follows, and nothing else changes',
+          'The leader is confirmed in a new election',
         ],
         right: 1,
       },

@@ -26,7 +26,7 @@ export class InsidePanel {
     const why = whyNotInspectable(session.model.info);
     const head = h('h3', {}, t`Inside a member `, h('kbd', {}, 'I'));
     if (why !== null) replaceChildren(element, head, h('p', { class: 'quiet' }, why));
-    else if (!session.insideShown) replaceChildren(element, head, this.opener());
+    else if (!session.insideShown) replaceChildren(element, head, this.opener(), this.stepper());
     else if (this.panel !== null) replaceChildren(element, head, ...this.panel.update(reveal));
     else {
       replaceChildren(element, head);
@@ -58,6 +58,22 @@ export class InsidePanel {
     );
   }
 
+  /** A button that opens the view inside the selected event's member, or else inside the leader. */
+  private stepper(): HTMLElement {
+    const open = async (): Promise<void> => {
+      const { model, selected } = this.session;
+      const { openMemberDialog } = await import('../inside/member_page.ts');
+      const lane = model.info.lanes.find(({ id }) => id === model.trace.lanes[selected]);
+      const member = lane !== undefined && isEtcdMember(lane) ? lane.id : 0;
+      await openMemberDialog(model, member, Math.max(0, (model.trace.timesNs[selected] ?? 0) - 1));
+    };
+    return h(
+      'button',
+      { type: 'button', class: 'plain wide inside-steps', onclick: () => void open() },
+      t`Step through its log, store and disk from here`,
+    );
+  }
+
   /** Stops the web worker that replays the run for this section. */
   stop(): void {
     this.panel?.stop();
@@ -71,6 +87,7 @@ function whyNotInspectable({ options, lanes }: RunInfo): string | null {
   const { imported, source } = options;
   if (imported !== undefined && imported.length > 0)
     return t`This run started on imported directories, which the trace does not contain.`;
+  if (options.etcd !== undefined) return t`The members of upstream etcd cannot be inspected.`;
   if (source !== undefined)
     return t`This run uses a scenario file, ${source.file}, that the viewer does not have.`;
   if (workerClass() === undefined)

@@ -8,6 +8,7 @@ import {
   type Scene,
   resolveScenes,
   type LessonText,
+  stageStepOf,
 } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
 import { newsAt, restNs } from '../../../viz/panels/stage.ts';
@@ -100,7 +101,8 @@ export function checkLesson(lesson: Lesson): void {
       ...step.question.choices,
     ];
     for (const text of texts) expect(renderText(text, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
-    for (const text of [...texts, step.title, step.assert.claim]) checkChinese(text, scene);
+    for (const text of [...texts, ...(step.terms ?? []), step.title, step.assert.claim])
+      checkChinese(text, scene);
     checkStatements([step.text, step.question.prompt, step.answer], known[at] ?? {}, scene);
     expect(
       inChinese(() => step.assert.holds(scene)),
@@ -140,13 +142,14 @@ export function checkNoHints(lesson: Lesson): void {
     const step = lesson.steps[at] as LessonStep;
     const { prompt, choices, right } = step.question;
     const rendered = (all: readonly LessonText[]): string[] => all.map((text) => renderText(text, scene));
-    seen.push(...rendered([step.text, prompt]));
+    seen.push(...rendered([...(step.terms ?? []), step.text, prompt]));
     const [choice = '', answer = ''] = rendered([choices[right] ?? '', step.answer]);
     // From the explanation, consider only hyphenated terms such as "pre-vote".
     const terms = answer.match(/\w+-\w+/g) ?? [];
     const known = new Set(stemsOf(seen));
     const secret = new Set(stemsOf([choice, ...terms]).filter((stem) => !known.has(stem)));
-    const news = newsAt(scene.run, restNs(scene.run, scene.at, step), lesson.plain ?? null, true);
+    const staged = stageStepOf(lesson, step, scene, true);
+    const news = newsAt(scene.run, restNs(scene.run, scene.at, staged), lesson.plain ?? null, staged);
     const runName = lesson.runs.length > 1 ? (lesson.runs[step.run ?? 0]?.name ?? '') : '';
     const hints = [lesson.title, step.title, step.waits, runName, news].filter((text) =>
       stemsOf([text]).some((stem) => secret.has(stem)),
