@@ -360,8 +360,11 @@ const refuseExtension = notSimulatedStub(
   msg('node/advice-sqlite-build', "SQLite's WebAssembly build cannot load native code"),
 );
 
+/** Libraries recognize a database by this property. */
+const sqliteType = Symbol.for('sqlite-type');
+
 class DatabaseSync {
-  readonly [Symbol.for('sqlite-type')] = 'node:sqlite';
+  readonly [sqliteType] = 'node:sqlite';
   readonly #path: string;
   readonly #options: unknown;
   readonly #settings: StatementSettings;
