@@ -51,7 +51,7 @@ describePage('a beginner’s path', (stage) => {
       await page.locator('.home-cluster [data-lane]').first().click({ force: true });
       while (!(await look()).includes('x = 2')) await page.waitForTimeout(150); // oxlint-disable-line no-await-in-loop
 
-      await page.locator('.home-actions .main').click();
+      await page.locator('.home-actions .filled').click();
       const goOn = async (): Promise<void> => {
         const next = await page.waitForSelector('.lesson-show, .lesson-turn .primary');
         await page.waitForSelector('.ring-machines circle');

@@ -47,8 +47,8 @@ const failingRuns = [
 ];
 
 /** Returns a link to a page of the documentation, or nothing in a saved file, which has no server. */
-function docsLink(page: string, label: string, kind = ''): HTMLElement[] {
-  return location.protocol === 'file:' ? [] : [h('a', { href: `docs/${page}.html`, class: kind }, label)];
+function docsLink(page: string, label: string): HTMLElement[] {
+  return location.protocol === 'file:' ? [] : [h('a', { href: `docs/${page}.html` }, label)];
 }
 
 /**
@@ -132,7 +132,7 @@ function introduction(): HTMLElement {
     h(
       'p',
       { class: 'home-actions' },
-      h('a', { href: '#lesson=agree', class: 'main' }, t`Learn consensus`),
+      h('a', { href: '#lesson=agree', class: 'filled' }, t`Learn consensus`),
       ...docsLink('tutorials/test-your-service', t`Test my program`),
     ),
   );
