@@ -80,7 +80,7 @@ export function startPage(
     ),
     exampleSection([
       ...docsLink('tutorials/test-your-service', t`Test your service`),
-      ...docsLink('tutorials/test-with-postgres', t`Test with PostgreSQL`),
+      ...docsLink('tutorials/test-a-postgres-service', t`Test with PostgreSQL`),
     ]),
     h('h2', {}, t`Teach and explore`),
     h('div', { class: 'entry-cards' }, ...entryCards(pick)),
