@@ -84,6 +84,8 @@ interface RecordedServiceEvent extends Moment {
   readonly lane: number;
   readonly label: StructuredMessage;
   readonly lockWait?: LockWait;
+  /** Set if a `preempt` fault stalled a goroutine. */
+  readonly isStall?: true;
 }
 
 /** The machine that something happens on. */
@@ -106,6 +108,8 @@ export class Recorder {
   /** The first bytes of each write to a file, by `write` event. */
   readonly fileWrites = new Map<number, ByteString>();
   readonly streams = new Map<string, ByteStream>();
+  /** The clients whose calls the trace has as operations. The bytes on their connections add nothing. */
+  readonly traced = new Set<number>();
   readonly calls: RecordedCall[] = [];
   readonly serviceEvents: RecordedServiceEvent[] = [];
   /** By property id: what its last failing call read. */
@@ -181,6 +185,11 @@ export class Recorder {
   /** See `World.addServiceEvent`. */
   addServiceEvent(actor: Actor, label: StructuredMessage, lockWait?: LockWait): void {
     this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, ...(lockWait && { lockWait }) });
+  }
+
+  /** Called when a `preempt` fault stalls a goroutine. */
+  addStall(actor: Actor, label: StructuredMessage): void {
+    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, isStall: true });
   }
 
   /** Returns the direction of a connection in which `from` writes. */

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { lessons } from '../viz/lessons/course.ts';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { describePage } from './viewer_fixture.ts';
@@ -42,7 +43,7 @@ describePage('the start page', (stage) => {
     expect(found).toBeLessThan(all);
     await page.locator('.entry-card').first().click();
     await page.waitForSelector('.lesson-card');
-    expect(await page.locator('.lesson-card').count()).toBe(25);
+    expect(await page.locator('.lesson-card').count()).toBe(lessons.length);
     expect(await accessProblems(page)).toEqual([]);
     await page.close();
   });

@@ -35,7 +35,7 @@ export interface Engine {
 export interface PosixOptions {
   /** The programs and their files. */
   readonly engine: Engine;
-  /** Further files that the machine has at first (default: none). A function is called at its first boot. */
+  /** Further files that the machine has at first (default: none). A function is called at every boot. */
   readonly image?: FileImage | ((host: ProcessHost) => FileImage) | undefined;
   /** Returns the first process's command. It is called at every boot, and may write `host.files` first. */
   readonly command: (host: ProcessHost) => Command;
@@ -152,8 +152,8 @@ export class PosixProcess implements Process {
 export class PosixRuntime implements Runtime<PosixProcess> {
   readonly name = 'posix';
   private readonly options: PosixOptions;
-  /** The latest kernel and the image of each machine. */
-  private readonly machines = new Map<number, { kernel: Kernel; image: FileImage | undefined }>();
+  /** The latest kernel of each machine. */
+  private readonly kernels = new Map<number, Kernel>();
 
   constructor(options: PosixOptions) {
     this.options = options;
@@ -162,16 +162,15 @@ export class PosixRuntime implements Runtime<PosixProcess> {
 
   start(host: ProcessHost): PosixProcess {
     const { engine, image: source, command, stopSignal = 'SIGTERM', observe } = this.options;
-    const known = this.machines.get(host.machine.number);
     host.world.modules.add(engine.hash);
-    const image = known?.image ?? (typeof source === 'function' ? source(host) : source);
+    const image = typeof source === 'function' ? source(host) : source;
     const kernel = bootKernel(host, engine, image, observe?.(host));
-    this.machines.set(host.machine.number, { kernel, image });
+    this.kernels.set(host.machine.number, kernel);
     return new PosixProcess(kernel, command(host), stopSignal);
   }
 
   /** Makes the memory of the running programs available to later runs. Call it from the service's `dispose`. */
   dispose(): void {
-    for (const { kernel } of this.machines.values()) kernel.halt();
+    for (const kernel of this.kernels.values()) kernel.halt();
   }
 }
