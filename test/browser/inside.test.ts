@@ -3,6 +3,7 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
+import { drawn } from './browser.ts';
 import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
 
@@ -111,6 +112,7 @@ describePage('the view inside a member', (stage) => {
       expect(await axeViolations(page)).toEqual([]);
       for (const size of [laptop, phone]) {
         await page.setViewportSize(size);
+      await drawn(page);
         while ((await page.locator('.lesson-next').count()) > 0) {
           if ((await page.locator('.lesson-answer').count()) === 0)
             await page.locator('.lesson-show').click();

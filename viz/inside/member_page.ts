@@ -77,7 +77,7 @@ export async function memberPage(address: URL): Promise<HTMLElement> {
     linkButton(view),
     languageSwitch(),
   );
-  // The picture scrolls to its active part, which it can do only once the page is in the document.
+  // The view can take the focus and play only once the page is in the document.
   requestAnimationFrame(() => {
     view.open({ ...recorded, index: Math.min(index, recorded.recording.steps.length - 1) });
     view.focus();

@@ -42,6 +42,12 @@ export class MemberPicture {
     'aria-label': t`Memory, page cache and disk`,
   });
 
+  private revealed: PartName | undefined;
+
+  constructor() {
+    new ResizeObserver(() => this.reveal(this.revealed)).observe(this.element);
+  }
+
   /**
    * Shows a step and brings the first of its `active` parts into view. `before` is the previous step's state,
    * from which a crash shows what it destroys.
@@ -60,6 +66,7 @@ export class MemberPicture {
   /** Scrolls a part to the middle of the picture. */
   reveal(name: PartName | undefined, isMoving = false): void {
     const { element } = this;
+    this.revealed = name;
     const part = element.querySelector<HTMLElement>(`[data-part="${name}"]`);
     if (part === null) return;
     const top = part.offsetTop - Math.max(0, element.clientHeight - part.offsetHeight) / 2;
