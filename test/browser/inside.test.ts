@@ -55,7 +55,7 @@ describePage('the view inside a member', (stage) => {
     expect(await page.evaluate('document.getAnimations().length')).toBe(0);
     if (process.env['DETCD_UPDATE'] === '1') {
       await page.setViewportSize(laptop);
-      writeFileSync(new URL('../../docs/inside.png', import.meta.url), smallPng(await page.screenshot()));
+      writeFileSync(new URL('../../docs/inside.png', import.meta.url), smallPng(await page.locator('main').screenshot()));
     }
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
     await page.getByRole('button', { name: 'Cut the power' }).press('Enter');

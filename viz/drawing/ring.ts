@@ -69,7 +69,9 @@ export class Ring {
     const { width, height } = view.offscreen ?? { width: element.clientWidth, height: element.clientHeight };
     if (width === 0 || height === 0) return;
     const scale = Math.max(1, Math.min(width / usualSize.width, height / usualSize.height));
-    const instant = this.instantOn(new RingCanvas(view.palette, width / scale, height / scale));
+    const instant = this.instantOn(
+      new RingCanvas(view.palette, width / scale, height / scale, view.plain !== null),
+    );
     const { canvas, focus, network, clients, plain } = instant;
     const area = this.drawTablesAndLegend(instant);
     const hasChips = focus.subjects.some((subject) => chipSubjects.includes(subject));
@@ -86,6 +88,7 @@ export class Ring {
         clients: side.clients.filter((id) => ids.includes(id)),
       })),
       clients: ids,
+      clientGapMin: focus.subjects.includes('watches') ? 30 : 6,
       radiusMax: canvas.isSmall ? 36 : plain === null ? 48 : 56,
     });
 
@@ -126,6 +129,7 @@ export class Ring {
   }
 
   private clientsFor(room: number): readonly Lane[] {
+    if (this.view.focus?.hidesClients === true) return [];
     const { clients } = this.model;
     const wanted = (this.view.clients ?? []).slice(0, room);
     const isChosen = ({ name }: Lane): boolean => wanted.includes(name);
