@@ -55,7 +55,10 @@ describePage('the view inside a member', (stage) => {
     expect(await page.evaluate('document.getAnimations().length')).toBe(0);
     if (process.env['DETCD_UPDATE'] === '1') {
       await page.setViewportSize(laptop);
-      writeFileSync(new URL('../../docs/inside.png', import.meta.url), smallPng(await page.locator('main').screenshot()));
+      writeFileSync(
+        new URL('../../docs/inside.png', import.meta.url),
+        smallPng(await page.locator('main').screenshot()),
+      );
     }
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
     await page.getByRole('button', { name: 'Cut the power' }).press('Enter');
@@ -112,7 +115,7 @@ describePage('the view inside a member', (stage) => {
       expect(await axeViolations(page)).toEqual([]);
       for (const size of [laptop, phone]) {
         await page.setViewportSize(size);
-      await drawn(page);
+        await drawn(page);
         while ((await page.locator('.lesson-next').count()) > 0) {
           if ((await page.locator('.lesson-answer').count()) === 0)
             await page.locator('.lesson-show').click();
