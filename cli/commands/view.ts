@@ -30,7 +30,10 @@ export function defineView(command: CliCommand): void {
     )
     .argument('[FILE]', "a trace, a run's folder, or a scenario to run live, such as ./my-store.ts")
     .option('--port <N>', 'the port to listen on (default: any free one)', integer(0, 65_535))
-    .option('--host [ADDRESS]', 'also serve other computers, such as phones in a classroom (default address: all)')
+    .option(
+      '--host [ADDRESS]',
+      'also serve other computers, such as phones in a classroom (default address: all)',
+    )
     .option('--no-open', 'only print the address')
     .runs(view);
 }
@@ -65,11 +68,14 @@ async function view(
   });
   // The browser opens a network address too, because the viewer's links and QR codes repeat its own address.
   const [link = '', ...others] = hostsOf(address).map(
-    (name) => `http://${isIPv6(name) ? `[${name}]` : name}:${(server.address() as AddressInfo).port}/${content.hash}`,
+    (name) =>
+      `http://${isIPv6(name) ? `[${name}]` : name}:${(server.address() as AddressInfo).port}/${content.hash}`,
   );
   const notes = others.map((other) => `It is also at ${other}\n`);
   if (host !== undefined)
-    notes.push(`Anyone who can reach this computer can open it${path === undefined ? '' : `, and read ${path}`}.\n`);
+    notes.push(
+      `Anyone who can reach this computer can open it${path === undefined ? '' : `, and read ${path}`}.\n`,
+    );
   print(`The viewer is at ${link}\n${notes.join('')}Press Ctrl+C to stop.`);
   if (process.stdout.isTTY && open) openInBrowser(link);
   await once(server, 'close');
@@ -83,8 +89,12 @@ function hostsOf(address: string): string[] {
     all.filter(({ family, internal }) => family === 'IPv4' && !internal).map((each) => ({ name, ...each })),
   );
   // Phones cannot reach the bridges of containers and virtual machines, or a VPN.
-  const isVirtual = ({ name }: { name: string }): number => Number(/^(?:docker|br-|bridge|v[eim]|u?tun|wg)/i.test(name));
-  return [...external.toSorted((a, b) => isVirtual(a) - isVirtual(b)).map((each) => each.address), '127.0.0.1'];
+  const isVirtual = ({ name }: { name: string }): number =>
+    Number(/^(?:docker|br-|bridge|v[eim]|u?tun|wg)/i.test(name));
+  return [
+    ...external.toSorted((a, b) => isVirtual(a) - isVirtual(b)).map((each) => each.address),
+    '127.0.0.1',
+  ];
 }
 
 interface ViewerContent {

@@ -9,7 +9,8 @@ export const viewerFolder = fileURLToPath(new URL('dist/viz', packageRoot));
 
 /** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
-  if (/^\/(?:docs\/|examples\b|[A-Z]+\.md$)/.test(path)) return (await import('./docs_pages.ts')).readDocsFile(path);
+  if (/^\/(?:docs\/|examples\b|[A-Z]+\.md$)/.test(path))
+    return (await import('./docs_pages.ts')).readDocsFile(path);
   return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
     ? readFile(join(viewerFolder, path)).catch(() => null)
     : null;

@@ -180,7 +180,7 @@ const introLessons = [
       'A client keeps writing to five members, which repeatedly lose their leader and elect another.',
       [5, 1],
       function* (nemesis, first) {
-        for (let leader = first; leader !== 0; ) {
+        for (let leader = first; leader !== 0;) {
           nemesis.crash(leader, 'keep');
           const next = yield* nemesis.untilLeader(10_000, leader);
           yield* nemesis.sleep(400);

@@ -72,8 +72,18 @@ describePage('the stage', (stage) => {
       `${stage.home}#live=on&scenario=empty-cluster&seed=1&members=3&stage`,
     );
     await page.locator(leader).click();
-    const entries = await page.getByRole('menuitem').first().waitFor().then(() => page.getByRole('menuitem').allInnerTexts());
-    expect(entries.map((label) => /^\w+/.exec(label)?.[0])).toEqual(['crash', 'partition', 'pause', 'heal', 'more']);
+    const entries = await page
+      .getByRole('menuitem')
+      .first()
+      .waitFor()
+      .then(() => page.getByRole('menuitem').allInnerTexts());
+    expect(entries.map((label) => /^\w+/.exec(label)?.[0])).toEqual([
+      'crash',
+      'partition',
+      'pause',
+      'heal',
+      'more',
+    ]);
     await page.getByRole('menuitem', { name: /^more/ }).click();
     await page.getByRole('menuitem', { name: /^kill/ }).click();
     await page.waitForSelector('.ring-machines [aria-label*="down"]');

@@ -10,21 +10,28 @@ describePage('the start page', (stage) => {
   it.each([
     [1366, 768, 'light'],
     [390, 844, 'dark'],
-  ])('has the cluster and both entry points on its first screen, at %i x %i, %s', async (width, height, theme) => {
-    const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`, { reducedMotion: 'reduce' });
-    await page.setViewportSize({ width, height });
-    await page.waitForSelector(machine(1));
-    const wanted = page.locator('.home-actions a, .home-cluster [data-lane], .home-bar a[href^="docs/"]');
-    expect(await wanted.count()).toBe(8);
-    const boxes = await Promise.all((await wanted.all()).map((each) => each.boundingBox()));
-    expect(boxes.filter((box) => box === null || box.y + box.height > height)).toEqual([]);
-    expect(await page.locator('.home-install').innerText()).toMatch(/npm install --save-dev \S+\.tgz[^]*vitest/);
-    expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
-    expect(await accessProblems(page)).toEqual([]);
-    expect(await axeViolations(page)).toEqual([]);
-    expect(errors).toEqual([]);
-    await page.close();
-  });
+  ])(
+    'has the cluster and both entry points on its first screen, at %i x %i, %s',
+    async (width, height, theme) => {
+      const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`, {
+        reducedMotion: 'reduce',
+      });
+      await page.setViewportSize({ width, height });
+      await page.waitForSelector(machine(1));
+      const wanted = page.locator('.home-actions a, .home-cluster [data-lane], .home-bar a[href^="docs/"]');
+      expect(await wanted.count()).toBe(8);
+      const boxes = await Promise.all((await wanted.all()).map((each) => each.boundingBox()));
+      expect(boxes.filter((box) => box === null || box.y + box.height > height)).toEqual([]);
+      expect(await page.locator('.home-install').innerText()).toMatch(
+        /npm install --save-dev \S+\.tgz[^]*vitest/,
+      );
+      expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+      expect(await accessProblems(page)).toEqual([]);
+      expect(await axeViolations(page)).toEqual([]);
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
 
   it('explains a failing test, down to the source of a step', async () => {
     const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
@@ -73,7 +80,9 @@ describePage('the start page', (stage) => {
     const choose = async (lane: number, working: number): Promise<number> => {
       await page.locator(machine(lane)).click({ force: true });
       await page.locator('.home-health', { hasText: `${working} of 5` }).waitFor();
-      const labels = await page.locator('.home-cluster [data-lane]').evaluateAll((all) => all.map(({ ariaLabel }) => ariaLabel));
+      const labels = await page
+        .locator('.home-cluster [data-lane]')
+        .evaluateAll((all) => all.map(({ ariaLabel }) => ariaLabel));
       return Math.max(...[...labels.join(' ').matchAll(/x = (\d+)/g)].map(([, value]) => Number(value)));
     };
     const first = await choose(1, 4);

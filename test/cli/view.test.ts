@@ -27,7 +27,9 @@ it.runIf(external.length > 0)('is reachable from the network only with --host', 
 });
 
 it('rejects an address of another computer', () => {
-  const { status, stderr } = spawnSync(process.execPath, [bin, 'view', '--host', '203.0.113.7'], { encoding: 'utf8' });
+  const { status, stderr } = spawnSync(process.execPath, [bin, 'view', '--host', '203.0.113.7'], {
+    encoding: 'utf8',
+  });
   expect(status).toBe(2);
   expect(stderr).toContain('--host 203.0.113.7: not an address of this computer');
 });
@@ -47,7 +49,9 @@ it('renders Markdown with the anchors that links use, and serves pictures and ex
   expect(headersOf('/README.md')['content-type']).toContain('text/html');
 });
 
-it.each(['/docs/../package.json', '/docs/%2e%2e/package.json', '/examples/node_modules/.package-lock.json', '/package.json'])(
-  'does not serve %s',
-  async (path) => expect(await readViewerFile(path)).toBeNull(),
-);
+it.each([
+  '/docs/../package.json',
+  '/docs/%2e%2e/package.json',
+  '/examples/node_modules/.package-lock.json',
+  '/package.json',
+])('does not serve %s', async (path) => expect(await readViewerFile(path)).toBeNull());

@@ -10,9 +10,14 @@ import { root } from '../tidy/sources.ts';
 
 it("the start page shows the tutorial's test with its current explanation", { timeout: 1_200_000 }, () => {
   const tutorial = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8');
-  const block = (name: string): string => new RegExp(`\`\`\`ts\\n(// ${name}\\n[^]*?)\`\`\``).exec(tutorial)?.[1] ?? '';
+  const block = (name: string): string =>
+    new RegExp(`\`\`\`ts\\n(// ${name}\\n[^]*?)\`\`\``).exec(tutorial)?.[1] ?? '';
   const test = block('billing.test.ts');
-  const cwd = project({ 'package.json': '{ "type": "module" }', 'worker.ts': block('worker.ts'), 'billing.test.ts': test });
+  const cwd = project({
+    'package.json': '{ "type": "module" }',
+    'worker.ts': block('worker.ts'),
+    'billing.test.ts': test,
+  });
   const vitest = join(root, 'node_modules/vitest/vitest.mjs');
   const { stdout, stderr } = spawnSync(process.execPath, [vitest, 'run'], { cwd, encoding: 'utf8' });
   const report = /file:\S+report\.html/.exec(stdout + stderr)?.[0] ?? expect.unreachable(stdout + stderr);
@@ -21,7 +26,10 @@ it("the start page shows the tutorial's test with its current explanation", { ti
   const { passing: _passing, window: _window, ...shown } = explanation ?? expect.unreachable();
   expect(shown.faults.map(({ kind }) => kind)).toEqual(['partition']);
 
-  const recording = JSON.stringify({ test: test.slice(test.indexOf('simTest(')).trimEnd(), explanation: shown });
+  const recording = JSON.stringify({
+    test: test.slice(test.indexOf('simTest(')).trimEnd(),
+    explanation: shown,
+  });
   const path = join(root, 'viz/page/home_example.json');
   if (process.env['DETCD_UPDATE'] === '1') writeFileSync(path, `${recording}\n`);
   expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual(JSON.parse(recording));

@@ -31,8 +31,10 @@ function copyDocuments() {
   ))
     write(
       path === 'README.md' ? 'overview.md' : path.replace('README', 'index'),
-      read(root, path).replaceAll(/\]\(([^)]*README\.md)/g, (_, target) =>
-        `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
+      read(root, path).replaceAll(
+        /\]\(([^)]*README\.md)/g,
+        (_, target) =>
+          `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
       ),
     );
   write('examples/index.md', read(root, 'examples/README.md') + exampleSources());

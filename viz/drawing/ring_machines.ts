@@ -42,7 +42,9 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
     'aria-label': [`${lane.name}:`, role, termLabel, ...chips.map(({ text }) => text)]
       .filter(Boolean)
       .join(' '),
-    ...(plain === null || plain === 'glance' ? { 'data-lane': lane.id, role: 'button', tabindex: 0 } : { role: 'img' }),
+    ...(plain === null || plain === 'glance'
+      ? { 'data-lane': lane.id, role: 'button', tabindex: 0 }
+      : { role: 'img' }),
   });
   if (frame.machines.length > detailedMax)
     return void canvas.write(String(lane.id), centre, { size: Math.round(radius), fill: ink, weight: 700 });

@@ -123,7 +123,10 @@ function allActsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
     ...own.filter((act) => !isProcess(act)),
   ];
   const basic = basicIds[target.life].flatMap((id) => all.filter((act) => act.id === id));
-  return [...basic.map((act) => ({ ...act, group: basicGroup })), ...all.filter((act) => !basic.includes(act))];
+  return [
+    ...basic.map((act) => ({ ...act, group: basicGroup })),
+    ...all.filter((act) => !basic.includes(act)),
+  ];
 }
 
 /** The group with which a machine's menu starts: crash, partition and pause, or what repairs them. */

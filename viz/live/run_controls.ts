@@ -17,7 +17,15 @@ import { reasonOf, t, translatedMessage } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import type { StageTarget } from '../panels/stage.ts';
 import { ActMenu, type MenuPlace, type MenuRequest, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
-import { type MenuAction, actsOn, basicGroup, type CallStart, shapeOf, type Target, targetName } from './acts.ts';
+import {
+  type MenuAction,
+  actsOn,
+  basicGroup,
+  type CallStart,
+  shapeOf,
+  type Target,
+  targetName,
+} from './acts.ts';
 import { callResultList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { type LiveRun, speeds, speedText } from './live_run.ts';
@@ -97,7 +105,10 @@ export class RunControls {
   actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
     const { model } = this.view.session;
     const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
-    if (delayMs === 0) return target.kind === 'member' ? this.openBasicMenu(target, atNs, box) : this.openMenu(target, atNs, box);
+    if (delayMs === 0)
+      return target.kind === 'member'
+        ? this.openBasicMenu(target, atNs, box)
+        : this.openMenu(target, atNs, box);
     const settings = { delayMinNs: delayMs * 1e6 };
     const actions: MenuAction['actions'] = [
       { kind: 'link', from: [lane], to: [to], settings },
@@ -280,7 +291,12 @@ export class RunControls {
     });
   }
 
-  private showMenu(target: Target, atNs: number, past: boolean, entries: Pick<MenuRequest, 'acts' | 'more' | 'at'>): void {
+  private showMenu(
+    target: Target,
+    atNs: number,
+    past: boolean,
+    entries: Pick<MenuRequest, 'acts' | 'more' | 'at'>,
+  ): void {
     const name = targetName(target, shapeOf(this.view.session.model.info.lanes));
     const live = past ? undefined : this.workspace.underway?.live;
     this.menu.open({

@@ -13,7 +13,12 @@ import { advancePlayback, newsAt } from '../panels/stage.ts';
 type Tool = 'crash' | 'partition' | 'pause';
 
 /** The empty fault schedule replaces the scenario's nemesis, so that all faults are the visitor's. */
-const spec = { scenario: 'lesson-leaders-die', seed: '1', options: { durationMs: 120_000 }, faultSchedule: [] };
+const spec = {
+  scenario: 'lesson-leaders-die',
+  seed: '1',
+  options: { durationMs: 120_000 },
+  faultSchedule: [],
+};
 /** The cluster has elected a leader by then. */
 const startNs = 2_200_000_000;
 /** The virtual time by which the simulation stays ahead of the animation, so that arrival times are known. */
@@ -25,7 +30,8 @@ const frameMsMin = 30;
 
 /** Returns the faults that a tool injects into a machine, or those that repair it. `peers` can still reach it. */
 function faultsOf(tool: Tool, member: number, peers: readonly number[], isRepair: boolean): FaultAction[] {
-  if (tool === 'crash') return [isRepair ? { kind: 'restart', member } : { kind: 'crash', member, mode: 'drop' }];
+  if (tool === 'crash')
+    return [isRepair ? { kind: 'restart', member } : { kind: 'crash', member, mode: 'drop' }];
   if (tool === 'pause') return [{ kind: isRepair ? 'resume' : 'pause', member }];
   const kind = isRepair ? 'release' : 'partition';
   return [
@@ -45,10 +51,17 @@ class HomeCluster {
   private readonly place: HTMLElement;
   private readonly theme: Theme;
   private live: LiveRun;
-  private readonly picture = svg('svg', { role: 'group', 'aria-label': t`Five machines. Choose one to break it.` }) as SVGSVGElement;
+  private readonly picture = svg('svg', {
+    role: 'group',
+    'aria-label': t`Five machines. Choose one to break it.`,
+  }) as SVGSVGElement;
   private readonly news = h('p', { class: 'home-news' });
   private readonly health = h('p', { class: 'home-health', role: 'status' });
-  private readonly go = h('button', { type: 'button', class: 'plain', onclick: () => this.play(!this.isPlaying) });
+  private readonly go = h('button', {
+    type: 'button',
+    class: 'plain',
+    onclick: () => this.play(!this.isPlaying),
+  });
   /** The fault of each machine that has one. */
   private readonly broken = new Map<number, Tool>();
   private tool: Tool = 'crash';
@@ -71,12 +84,22 @@ class HomeCluster {
       h(
         'label',
         {},
-        h('input', { type: 'radio', name: 'tool', checked: tool === this.tool, onchange: () => (this.tool = tool) }),
+        h('input', {
+          type: 'radio',
+          name: 'tool',
+          checked: tool === this.tool,
+          onchange: () => (this.tool = tool),
+        }),
         labels[tool],
       ),
     );
     this.place.replaceChildren(
-      h('div', { class: 'home-tools' }, h('div', { role: 'radiogroup', 'aria-label': t`How to break a machine` }, ...tools), this.go),
+      h(
+        'div',
+        { class: 'home-tools' },
+        h('div', { role: 'radiogroup', 'aria-label': t`How to break a machine` }, ...tools),
+        this.go,
+      ),
       this.health,
       picture,
       this.news,
@@ -99,7 +122,10 @@ class HomeCluster {
   private enqueue(work: () => Promise<unknown>): void {
     this.queued++;
     // A failed request means that the page has been left, and the simulator closed.
-    this.queue = this.queue.then(work).catch(() => undefined).finally(() => this.queued--);
+    this.queue = this.queue
+      .then(work)
+      .catch(() => undefined)
+      .finally(() => this.queued--);
   }
 
   private animate(lastMs: number): void {

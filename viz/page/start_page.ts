@@ -146,7 +146,12 @@ function installLine(): HTMLElement {
     'div',
     { class: 'home-install' },
     h('pre', {}, h('code', {}, `npm install --save-dev ${source}`)),
-    h('p', {}, t`For vitest, Jest and other test runners. `, ...docsLink('how-to/install', t`How to install`)),
+    h(
+      'p',
+      {},
+      t`For vitest, Jest and other test runners. `,
+      ...docsLink('how-to/install', t`How to install`),
+    ),
   );
 }
 

@@ -18,7 +18,8 @@ const inBetterSqlite3 = /\/node_modules\/better-sqlite3(?:-\d+)?\/(?!node_module
 
 /** Returns the exports of the add-on at this path. Throws, and adds a warning to the run, if it is not simulated. */
 export function loadAddOn(filename: string): object {
-  if (inBetterSqlite3.test(filename) || filename.endsWith('/better_sqlite3.node')) return createBetterSqlite3AddOn();
+  if (inBetterSqlite3.test(filename) || filename.endsWith('/better_sqlite3.node'))
+    return createBetterSqlite3AddOn();
   throw addOnError(filename);
 }
 

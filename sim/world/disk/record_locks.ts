@@ -26,7 +26,10 @@ export class RecordLocks {
     if (type === 'unlock') return null;
     const found = this.held.find(
       (lock) =>
-        lock.owner !== owner && lock.start < end && start < lock.end && (type === 'write' || lock.type === 'write'),
+        lock.owner !== owner &&
+        lock.start < end &&
+        start < lock.end &&
+        (type === 'write' || lock.type === 'write'),
     );
     return found === undefined ? null : { type: found.type, start: found.start, end: found.end };
   }

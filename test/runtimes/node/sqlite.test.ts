@@ -20,7 +20,10 @@ describe('node:sqlite', () => {
 
   it.runIf(process.versions.node.startsWith('24.'))('is compared with a true recording', () => {
     const cwd = project(files);
-    const output = execFileSync(process.execPath, ['--no-warnings', join(cwd, 'probe.mjs')], { cwd, env: { TZ: 'UTC' } });
+    const output = execFileSync(process.execPath, ['--no-warnings', join(cwd, 'probe.mjs')], {
+      cwd,
+      env: { TZ: 'UTC' },
+    });
     expect(String(output).trimEnd().split('\n')).toEqual(expected);
   });
 });
@@ -33,13 +36,20 @@ it('traces each statement with its parameters and its result', () => {
       try { db.exec('insert into t values (1, 0)'); } catch {}`,
   });
   const described = (kind: 'invoke' | 'return'): string[] =>
-    eventsOfKind(trace, kind).map((event) => JSON.parse(trace.text(event, argument(kind, 'text'))).description);
+    eventsOfKind(trace, kind).map(
+      (event) => JSON.parse(trace.text(event, argument(kind, 'text'))).description,
+    );
   expect(described('invoke').slice(1)).toEqual([
     "insert into t values (1, 'a')",
     'select * from t',
     'insert into t values (1, 0)',
   ]);
-  expect(described('return')).toEqual(['CREATE', 'INSERT 1', 'n=1, v=a', 'SQLITE_CONSTRAINT_PRIMARYKEY UNIQUE constraint failed: t.n']);
+  expect(described('return')).toEqual([
+    'CREATE',
+    'INSERT 1',
+    'n=1, v=a',
+    'SQLITE_CONSTRAINT_PRIMARYKEY UNIQUE constraint failed: t.n',
+  ]);
 });
 
 it('takes time and randomness from the run', () => {
@@ -89,7 +99,7 @@ describe.each(['wal', 'delete'])('two processes with journal_mode = %s', (mode) 
   });
 });
 
-it("waits for a lock in virtual time in a worker thread", () => {
+it('waits for a lock in virtual time in a worker thread', () => {
   const { lines } = simulated({
     'app.cjs': `${opening('', 5000)}
       const { isMainThread, Worker } = require('node:worker_threads');
@@ -103,7 +113,8 @@ it('rolls back a commit that a kill interrupts between two pages', () => {
   const { lines, violations, trace } = simulated(committing('pragma synchronous = extra'), {
     ...keepsCommits,
     *nemesis(nemesis) {
-      for (let write = 0; write < 2; write++) yield* nemesis.untilBoundary({ kind: 'write', target: /app\.db$/ });
+      for (let write = 0; write < 2; write++)
+        yield* nemesis.untilBoundary({ kind: 'write', target: /app\.db$/ });
       yield* nemesis.bounce('app', 10, 'keep');
     },
   });

@@ -6,7 +6,15 @@ import { msg } from '../../../base/message.ts';
 import { orUndefined } from '../fs/errors.ts';
 import { FileCalls } from '../fs/requests.ts';
 import { type Callback, current, notSimulatedStub } from '../process.ts';
-import { Backup, Connection, OpenMode, type SqlFunction, type SqlValue, type Statement, Switch } from './connection.ts';
+import {
+  Backup,
+  Connection,
+  OpenMode,
+  type SqlFunction,
+  type SqlValue,
+  type Statement,
+  Switch,
+} from './connection.ts';
 import { engineOf } from './engine.ts';
 import { resultCodeName } from './result_codes.ts';
 
@@ -100,7 +108,8 @@ class DatabaseState {
     if (name === 'synchronous' && assignment !== undefined) this.synchronous = 'explicit';
     if (this.synchronous === 'explicit') return;
     if (name === 'journal_mode') this.synchronous = 'stale';
-    if (this.synchronous !== 'stale' || !['', 'synchronous'].includes(name) || connection.isInTransaction) return;
+    if (this.synchronous !== 'stale' || !['', 'synchronous'].includes(name) || connection.isInTransaction)
+      return;
     const mode = connection.readPragma('journal_mode');
     if (mode !== null && connection.setPragma(`synchronous = ${mode === 'wal' ? 'NORMAL' : 'FULL'}`))
       this.synchronous = 'default';
@@ -157,7 +166,13 @@ class PreparedStatement {
   #isBound = false;
   #isIterating = false;
 
-  constructor(state: DatabaseState, statement: Statement, source: string, database: object, isPragma: boolean) {
+  constructor(
+    state: DatabaseState,
+    statement: Statement,
+    source: string,
+    database: object,
+    isPragma: boolean,
+  ) {
     this.reader = statement.columnCount > 0 || isPragma;
     this.readonly = statement.isReadOnly;
     this.source = source;
@@ -283,7 +298,8 @@ class PreparedStatement {
   }
 
   #begin(args: readonly unknown[], mutates: boolean): void {
-    if (!mutates && !this.reader) throw new TypeError('This statement does not return data. Use run() instead');
+    if (!mutates && !this.reader)
+      throw new TypeError('This statement does not return data. Use run() instead');
     this.#state.requireOpen();
     this.#requireIdle();
     this.#state.requireReady(mutates);
@@ -319,7 +335,13 @@ class PreparedStatement {
   }
 }
 
-type FunctionArguments = [name: string, count: number, safeIntegers: number, deterministic: boolean, direct: boolean];
+type FunctionArguments = [
+  name: string,
+  count: number,
+  safeIntegers: number,
+  deterministic: boolean,
+  direct: boolean,
+];
 type DatabaseArguments = [
   path: string,
   name: string,
@@ -345,9 +367,11 @@ class NativeDatabase {
   readonly #open: (path: string, mode: number, timeoutMs: number) => Connection;
 
   constructor(SqliteError: ErrorClass, args: DatabaseArguments) {
-    const [path, name, isInMemory, isReadOnly, mustExist, timeoutMs, logger, contents, descriptor = null] = args;
+    const [path, name, isInMemory, isReadOnly, mustExist, timeoutMs, logger, contents, descriptor = null] =
+      args;
     if (descriptor !== null) notSimulatedStub('opening better-sqlite3 on a file descriptor')();
-    const createError = (message: string, code: number): Error => new SqliteError(message, resultCodeName(code));
+    const createError = (message: string, code: number): Error =>
+      new SqliteError(message, resultCodeName(code));
     this.#open = (file, mode, busyTimeoutMs) =>
       new Connection(engineOf(current()), { path: file, mode, busyTimeoutMs, createError });
     const mode = isReadOnly ? OpenMode.readOnly : OpenMode.readWrite + (mustExist ? 0 : OpenMode.create);
@@ -383,7 +407,10 @@ class NativeDatabase {
     if (isExplain) {
       const { parameterNames: names } = statement;
       const named = Object.fromEntries(names.map((name) => [name?.slice(1), null]));
-      prepared.bind(named, names.filter((name) => name === null));
+      prepared.bind(
+        named,
+        names.filter((name) => name === null),
+      );
     }
     return prepared;
   }
@@ -422,7 +449,13 @@ class NativeDatabase {
     this.#state.connection.defineFunction(this.#definitionOf(args), call);
   }
 
-  aggregate(start: unknown, step: Callback, inverse: Callback | null, result: Callback | null, ...args: FunctionArguments): void {
+  aggregate(
+    start: unknown,
+    step: Callback,
+    inverse: Callback | null,
+    result: Callback | null,
+    ...args: FunctionArguments
+  ): void {
     // A step that returns nothing has changed the total in place.
     const keeping =
       (update: Callback): Callback =>
@@ -460,7 +493,13 @@ class NativeDatabase {
     };
   }
 
-  #definitionOf([name, argumentCount, integers, isDeterministic, isDirectOnly]: FunctionArguments): SqlFunction {
+  #definitionOf([
+    name,
+    argumentCount,
+    integers,
+    isDeterministic,
+    isDirectOnly,
+  ]: FunctionArguments): SqlFunction {
     this.#state.requireReady(true);
     const safeIntegers = integers === inherited ? this.#state.safeIntegers : integers === 1;
     const convertResult = (result: unknown): SqlValue => {
@@ -470,7 +509,14 @@ class NativeDatabase {
       return value;
     };
     const convertArgument = (value: SqlValue): unknown => fromSql(value, safeIntegers);
-    return { name, argumentCount, isDeterministic, isDirectOnly, fromSql: convertArgument, toSql: convertResult };
+    return {
+      name,
+      argumentCount,
+      isDeterministic,
+      isDirectOnly,
+      fromSql: convertArgument,
+      toSql: convertResult,
+    };
   }
 }
 

@@ -16,7 +16,12 @@ export const Status = { ok: 0, abort: 4, busy: 5, locked: 6, row: 100, done: 101
 /** The flags of `sqlite3_open_v2`. */
 export const OpenMode = { readOnly: 1, readWrite: 2, create: 4, uri: 0x40 };
 /** The switches of `sqlite3_db_config`. */
-export const Switch = { foreignKeys: 1002, defensive: 1010, quotedStringsInDml: 1013, quotedStringsInDdl: 1014 };
+export const Switch = {
+  foreignKeys: 1002,
+  defensive: 1010,
+  quotedStringsInDml: 1013,
+  quotedStringsInDdl: 1014,
+};
 
 /** SQLITE_TRANSIENT: SQLite copies the value. */
 const transient = -1;
@@ -146,7 +151,8 @@ export class Connection {
     const { engine } = this;
     engine.call('prepare_v2', this.handle, `PRAGMA ${name}`, -1, engine.output, 0);
     const handle = engine.heap.readInt(engine.output);
-    const value = engine.call('step', handle) === Status.row ? engine.callForString('column_text', handle, 0) : null;
+    const value =
+      engine.call('step', handle) === Status.row ? engine.callForString('column_text', handle, 0) : null;
     engine.call('finalize', handle);
     return value;
   }
@@ -160,7 +166,10 @@ export class Connection {
     const { engine, handle, thrown } = this;
     this.thrown = null;
     if (thrown !== null) return thrown.error;
-    return this.createError(engine.callForString('errmsg', handle) ?? '', engine.call('extended_errcode', handle));
+    return this.createError(
+      engine.callForString('errmsg', handle) ?? '',
+      engine.call('extended_errcode', handle),
+    );
   }
 
   /** Returns the error for a result code that SQLite did not store in the connection. */
@@ -188,7 +197,8 @@ export class Connection {
     const text = engine.allocate(sql);
     const status = engine.call('prepare_v2', this.handle, text, -1, engine.output, engine.output + 4);
     const handle = engine.heap.readInt(engine.output);
-    const rest = status === Status.ok ? (engine.heap.readString(engine.heap.readInt(engine.output + 4)) ?? '') : '';
+    const rest =
+      status === Status.ok ? (engine.heap.readString(engine.heap.readInt(engine.output + 4)) ?? '') : '';
     engine.call('free', text);
     this.check(status);
     return { statement: handle === 0 ? null : new Statement(this, handle), rest };
@@ -247,7 +257,9 @@ export class Connection {
         if (updated === null) engine.call('result_error', context, '', 0);
       });
     const value = engine.addFunction(1, false, (context: number) =>
-      this.respond(context, definition, () => result(Object.assign(groupOf(context), { isWindow: true }).total)),
+      this.respond(context, definition, () =>
+        result(Object.assign(groupOf(context), { isWindow: true }).total),
+      ),
     );
     const final = engine.addFunction(1, false, (context: number) => {
       if (this.thrown === null && groups.get(keyOf(context))?.isWindow !== true)
@@ -335,9 +347,12 @@ export class Statement {
   }
 
   columns(): ColumnInfo[] {
-    const [origins, tables, databases, types] = ['origin_name', 'table_name', 'database_name', 'decltype'].map(
-      (property) => this.describeColumns(property),
-    );
+    const [origins, tables, databases, types] = [
+      'origin_name',
+      'table_name',
+      'database_name',
+      'decltype',
+    ].map((property) => this.describeColumns(property));
     return this.describeColumns('name').map((name, index) => ({
       name,
       column: origins?.[index] ?? null,
@@ -423,7 +438,9 @@ export class Statement {
     this.execution = null;
     // SQLite has no command tags, so this follows PostgreSQL's: `UPDATE 1`, `COMMIT`.
     const verb = /^\w*/.exec(sql)?.[0].toUpperCase() || 'OK';
-    const summary = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/.test(verb) ? `${verb} ${this.changesSince(changesBefore)}` : verb;
+    const summary = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/.test(verb)
+      ? `${verb} ${this.changesSince(changesBefore)}`
+      : verb;
     const names = this.describeColumns('name').map(String);
     const result = { summary, columns: names.length === 0 ? undefined : names, rows, rowCount, error };
     this.engine.process.system.send.endStatement(key, result, this.connection.isInTransaction);
@@ -448,7 +465,11 @@ export class Backup {
   }
 
   /** Copies up to `pages` pages. */
-  step(pages: number): { readonly totalPages: number; readonly remainingPages: number; readonly isDone: boolean } {
+  step(pages: number): {
+    readonly totalPages: number;
+    readonly remainingPages: number;
+    readonly isDone: boolean;
+  } {
     const { engine } = this.source;
     const status = engine.call('backup_step', this.handle, pages);
     if (![Status.ok, Status.done, Status.busy, Status.locked].includes(status & 0xff))

@@ -73,7 +73,10 @@ export class Engine {
 
   /** Calls `sqlite3_${name}`, or `sqlite3${name}` for the session extension. */
   call(name: string, ...args: CArgument[]): number {
-    return this.invoke(/^(?:session|changeset)_/.test(name) ? `sqlite3${name}` : `sqlite3_${name}`, args) as number;
+    return this.invoke(
+      /^(?:session|changeset)_/.test(name) ? `sqlite3${name}` : `sqlite3_${name}`,
+      args,
+    ) as number;
   }
 
   /** Calls a function that returns a 64-bit integer. */
@@ -91,7 +94,10 @@ export class Engine {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
     const address = this.call('malloc', bytes.length + 1);
     if (address === 0) throw new RangeError('SQLite is out of memory');
-    this.heap.bytes(address, bytes.length + 1).fill(0, bytes.length).set(bytes);
+    this.heap
+      .bytes(address, bytes.length + 1)
+      .fill(0, bytes.length)
+      .set(bytes);
     return address;
   }
 

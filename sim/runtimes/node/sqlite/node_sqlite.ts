@@ -8,7 +8,16 @@ import { defineBuiltin } from '../builtins.ts';
 import { codedError } from '../fs/errors.ts';
 import { reach } from '../isolation.ts';
 import { type Callback, current, notSimulatedStub } from '../process.ts';
-import { Backup, Connection, OpenMode, type SqlFunction, type SqlValue, type Statement, Status, Switch } from './connection.ts';
+import {
+  Backup,
+  Connection,
+  OpenMode,
+  type SqlFunction,
+  type SqlValue,
+  type Statement,
+  Status,
+  Switch,
+} from './connection.ts';
 import { engineOf } from './engine.ts';
 
 type Options = Readonly<Record<string, unknown>>;
@@ -23,8 +32,13 @@ interface OptionTypes {
 const invalidState = (message: string): Error => codedError('ERR_INVALID_STATE', message);
 const invalidType = (message: string): Error => codedError('ERR_INVALID_ARG_TYPE', message, TypeError);
 
-function required<Type extends keyof OptionTypes>(name: string, type: Type, value: unknown): OptionTypes[Type] {
-  if (typeof value === type && (type !== 'number' || Number.isInteger(value))) return value as OptionTypes[Type];
+function required<Type extends keyof OptionTypes>(
+  name: string,
+  type: Type,
+  value: unknown,
+): OptionTypes[Type] {
+  if (typeof value === type && (type !== 'number' || Number.isInteger(value)))
+    return value as OptionTypes[Type];
   throw invalidType(`The "${name}" argument must be ${type === 'number' ? 'an integer' : `a ${type}`}.`);
 }
 
@@ -36,7 +50,12 @@ function option<Type extends keyof OptionTypes>(options: unknown, name: string, 
 }
 
 function pathOf(path: unknown): string {
-  const text = path instanceof URL ? fileURLToPath(path) : path instanceof Uint8Array ? Buffer.from(path).toString() : path;
+  const text =
+    path instanceof URL
+      ? fileURLToPath(path)
+      : path instanceof Uint8Array
+        ? Buffer.from(path).toString()
+        : path;
   if (typeof text === 'string' && !text.includes('\0')) return text;
   throw invalidType('The "path" argument must be a string, Uint8Array, or URL without null bytes.');
 }
@@ -62,11 +81,14 @@ function fromSql(value: SqlValue, readsBigInts: boolean): unknown {
 /** Returns undefined for a type that SQLite cannot store. */
 function toSql(value: unknown): SqlValue | undefined {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  return value === null || ['number', 'bigint', 'string'].includes(typeof value) ? (value as SqlValue) : undefined;
+  return value === null || ['number', 'bigint', 'string'].includes(typeof value)
+    ? (value as SqlValue)
+    : undefined;
 }
 
 const isTooBig = (value: unknown): boolean => typeof value === 'bigint' && BigInt.asIntN(64, value) !== value;
-const withoutPrototype = <Fields extends object>(fields: Fields): Fields => Object.setPrototypeOf(fields, null);
+const withoutPrototype = <Fields extends object>(fields: Fields): Fields =>
+  Object.setPrototypeOf(fields, null);
 
 /** The settings that a statement inherits from its database. */
 interface StatementSettings {
@@ -98,7 +120,8 @@ class StatementSync {
   #generation = 0;
 
   constructor(connection: Connection, statement: Statement, settings: StatementSettings) {
-    if (!(connection instanceof Connection)) throw codedError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
+    if (!(connection instanceof Connection))
+      throw codedError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
     this.#connection = connection;
     this.#statement = statement;
     this.#settings = settings;
@@ -158,7 +181,9 @@ class StatementSync {
   columns(): object[] {
     return this.#live()
       .columns()
-      .map(({ column, database, name, table, type }) => withoutPrototype({ column, database, name, table, type }));
+      .map(({ column, database, name, table, type }) =>
+        withoutPrototype({ column, database, name, table, type }),
+      );
   }
 
   setReadBigInts(isOn: unknown): void {
@@ -204,8 +229,10 @@ class StatementSync {
     statement.clearBindings();
     const bind = (index: number, given: unknown): void => {
       const value = toSql(typeof given === 'boolean' ? BigInt(given) : given);
-      if (value === undefined) throw invalidType(`Provided value cannot be bound to SQLite parameter ${index}.`);
-      if (isTooBig(value)) throw codedError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
+      if (value === undefined)
+        throw invalidType(`Provided value cannot be bound to SQLite parameter ${index}.`);
+      if (isTooBig(value))
+        throw codedError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
       statement.bind(index, value);
     };
     const [first] = args;
@@ -213,7 +240,8 @@ class StatementSync {
     for (const [key, value] of hasObject ? Object.entries(first) : []) {
       const index = this.#indexOf(names, key);
       if (index > 0) bind(index, value);
-      else if (!this.#settings.allowUnknownNamedParameters) throw invalidState(`Unknown named parameter '${key}'`);
+      else if (!this.#settings.allowUnknownNamedParameters)
+        throw invalidState(`Unknown named parameter '${key}'`);
     }
     let index = 0;
     for (const value of args.slice(Number(hasObject))) {
@@ -240,7 +268,9 @@ class StatementSync {
     const names = returnArrays ? [] : this.#live().describeColumns('name');
     return (row) => {
       const values = row.map((value) => fromSql(value, readBigInts));
-      return returnArrays ? values : withoutPrototype(Object.fromEntries(names.map((name, at) => [name, values[at]])));
+      return returnArrays
+        ? values
+        : withoutPrototype(Object.fromEntries(names.map((name, at) => [name, values[at]])));
     };
   }
 }
@@ -394,14 +424,21 @@ class DatabaseSync {
       get: () => limit(id, -1),
       set: (value: number) => limit(id, value),
     });
-    return Object.defineProperties({}, Object.fromEntries(limitNames.map((name, id) => [name, accessorOf(id)])));
+    return Object.defineProperties(
+      {},
+      Object.fromEntries(limitNames.map((name, id) => [name, accessorOf(id)])),
+    );
   }
 
   open(): void {
     if (this.isOpen) throw invalidState('database is already open');
     const options = this.#options;
     const isOn = (name: string, byDefault: boolean): boolean => option(options, name, 'boolean') ?? byDefault;
-    const connection = connect(this.#path, isOn('readOnly', false), option(options, 'timeout', 'number') ?? 0);
+    const connection = connect(
+      this.#path,
+      isOn('readOnly', false),
+      option(options, 'timeout', 'number') ?? 0,
+    );
     connections.set(this, connection);
     connection.setSwitch(Switch.foreignKeys, isOn('enableForeignKeyConstraints', true));
     connection.setSwitch(Switch.defensive, isOn('defensive', true));
@@ -426,7 +463,8 @@ class DatabaseSync {
     const connection = connectionOf(this);
     const settings = settingsOf(options, this.#settings);
     const { statement } = connection.prepare(required('sql', 'string', sql));
-    if (statement === null) throw codedError('ERR_INVALID_ARG_VALUE', 'The SQL query contains no statements.', TypeError);
+    if (statement === null)
+      throw codedError('ERR_INVALID_ARG_VALUE', 'The SQL query contains no statements.', TypeError);
     return new StatementSync(connection, statement, settings);
   }
 
@@ -449,19 +487,27 @@ class DatabaseSync {
   aggregate(name: unknown, options: Options): void {
     const connection = connectionOf(this);
     const { start } = options;
-    if (start === undefined) throw invalidType('The "options.start" argument must be a function or a primitive value.');
+    if (start === undefined)
+      throw invalidType('The "options.start" argument must be a function or a primitive value.');
     const step = required('options.step', 'function', options['step']);
     const inverse = option(options, 'inverse', 'function');
-    connection.defineAggregate(definitionOf(name, options, Math.max(step.length, inverse?.length ?? 0, 1) - 1), {
-      start: typeof start === 'function' ? (start as Callback) : () => start,
-      step,
-      inverse,
-      result: option(options, 'result', 'function') ?? ((total) => total),
-    });
+    connection.defineAggregate(
+      definitionOf(name, options, Math.max(step.length, inverse?.length ?? 0, 1) - 1),
+      {
+        start: typeof start === 'function' ? (start as Callback) : () => start,
+        step,
+        inverse,
+        result: option(options, 'result', 'function') ?? ((total) => total),
+      },
+    );
   }
 
   createSession(options?: unknown): Session {
-    return new Session(connectionOf(this), option(options, 'db', 'string') ?? 'main', option(options, 'table', 'string'));
+    return new Session(
+      connectionOf(this),
+      option(options, 'db', 'string') ?? 'main',
+      option(options, 'table', 'string'),
+    );
   }
 
   applyChangeset(changeset: unknown, options?: unknown): boolean {
@@ -485,7 +531,15 @@ class DatabaseSync {
     const conflictPointer = engine.addFunction(3, true, (_: number, kind: number, _change: number) =>
       guarded(() => onConflict(kind) ?? -1, abortChangeset),
     );
-    const status = engine.call('changeset_apply', connection.handle, changeset.length, changeset, filterPointer, conflictPointer, 0);
+    const status = engine.call(
+      'changeset_apply',
+      connection.handle,
+      changeset.length,
+      changeset,
+      filterPointer,
+      conflictPointer,
+      0,
+    );
     if (thrown !== undefined) throw thrown[0];
     if (status !== Status.ok && status !== Status.abort) throw connection.errorOf(status);
     return status === Status.ok;
@@ -497,9 +551,15 @@ class DatabaseSync {
     if (callback !== null && typeof callback !== 'function')
       throw invalidType('The "callback" argument must be a function or null.');
     const authorize = (_: number, action: number, ...names: [number, number, number, number]): unknown =>
-      connection.guard(() => (callback as Callback)(action, ...names.map((name) => engine.heap.readString(name))))
-        ?.value ?? deny;
-    engine.call('set_authorizer', connection.handle, callback === null ? 0 : engine.addFunction(6, true, authorize), 0);
+      connection.guard(() =>
+        (callback as Callback)(action, ...names.map((name) => engine.heap.readString(name))),
+      )?.value ?? deny;
+    engine.call(
+      'set_authorizer',
+      connection.handle,
+      callback === null ? 0 : engine.addFunction(6, true, authorize),
+      0,
+    );
   }
 
   serialize(schema: unknown = 'main'): Uint8Array {
@@ -564,7 +624,11 @@ const constants = [
   ...numbered('CREATE_', 1, 'INDEX TABLE TEMP_INDEX TEMP_TABLE TEMP_TRIGGER TEMP_VIEW TRIGGER VIEW'),
   ...numbered('', 9, 'DELETE'),
   ...numbered('DROP_', 10, 'INDEX TABLE TEMP_INDEX TEMP_TABLE TEMP_TRIGGER TEMP_VIEW TRIGGER VIEW'),
-  ...numbered('', 18, 'INSERT PRAGMA READ SELECT TRANSACTION UPDATE ATTACH DETACH ALTER_TABLE REINDEX ANALYZE'),
+  ...numbered(
+    '',
+    18,
+    'INSERT PRAGMA READ SELECT TRANSACTION UPDATE ATTACH DETACH ALTER_TABLE REINDEX ANALYZE',
+  ),
   ...numbered('', 29, 'CREATE_VTABLE DROP_VTABLE FUNCTION SAVEPOINT RECURSIVE'),
 ];
 

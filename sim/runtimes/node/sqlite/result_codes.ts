@@ -37,5 +37,7 @@ const names = [
 export function resultCodeName(code: number): string {
   const [primary, ...suffixes] = names[code & 0xff] ?? [];
   const suffix = code < 256 ? '' : suffixes[(code >> 8) - 1]?.replace(/^/, '_');
-  return primary === undefined || suffix === undefined ? `UNKNOWN_SQLITE_ERROR_${code}` : `SQLITE_${primary}${suffix}`;
+  return primary === undefined || suffix === undefined
+    ? `UNKNOWN_SQLITE_ERROR_${code}`
+    : `SQLITE_${primary}${suffix}`;
 }

@@ -40,7 +40,14 @@ const errnos: Readonly<Record<string, number>> = {
 };
 const errnoOf = (code: string): number => errnos[code] ?? errnoOf('EIO');
 
-const OpenFlag = { writeOnly: 1, readWrite: 2, create: 0x40, exclusive: 0x80, truncate: 0x200, noFollow: 0x20000 };
+const OpenFlag = {
+  writeOnly: 1,
+  readWrite: 2,
+  create: 0x40,
+  exclusive: 0x80,
+  truncate: 0x200,
+  noFollow: 0x20000,
+};
 const FcntlCommand = { getLock: 12, setLock: 13 };
 const lockTypes = ['read', 'write', 'unlock'] as const;
 const statBytes = 96;
@@ -278,7 +285,8 @@ export class SqliteSystemCalls {
       for (let start = 0; start < own.length; start += blockBytes) {
         const end = start + blockBytes;
         if (own.compare(synced, start, end, start, end) === 0) continue;
-        for (let at = start; at < end; at++) if (own[at] !== synced[at]) shared[at] = synced[at] = own[at] as number;
+        for (let at = start; at < end; at++)
+          if (own[at] !== synced[at]) shared[at] = synced[at] = own[at] as number;
       }
     }
   }
