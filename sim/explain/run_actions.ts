@@ -208,7 +208,9 @@ function serviceActions(capture: Capture, collapsed: ReadonlySet<number>): Local
       const label = collapsed.has(lane)
         ? msg('explain/on-machine', '{machine} {what}', { machine: world.nameOf(lane), what })
         : what;
-      return localAction(capture, 'service', event, label);
+      const action = localAction(capture, 'service', event, label);
+      // A line in the code of a service that the program merely uses would explain nothing.
+      return collapsed.has(lane) ? { ...action, source: undefined } : action;
     }),
     ...recorder.serviceEvents.map((each) => ({
       ...each,
