@@ -106,8 +106,18 @@ export const groups = {
       program: 's3.mjs',
       machines: api,
     },
-    { packages: ['ioredis'], does: 'a Lua script, through Sentinel', program: 'ioredis.cjs', machines: () => ({ redis: redis({ replicas: 2, sentinels: 3 }) }) },
-    { packages: ['redis'], does: 'a transaction and a subscription', program: 'redis.mjs', machines: redisServer },
+    {
+      packages: ['ioredis'],
+      does: 'a Lua script, through Sentinel',
+      program: 'ioredis.cjs',
+      machines: () => ({ redis: redis({ replicas: 2, sentinels: 3 }) }),
+    },
+    {
+      packages: ['redis'],
+      does: 'a transaction and a subscription',
+      program: 'redis.mjs',
+      machines: redisServer,
+    },
     { packages: ['bullmq'], does: 'adds and processes a job', program: 'bullmq.cjs', machines: redisServer },
     {
       packages: ['etcd3'],

@@ -154,7 +154,11 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     expect([violations, first, result]).toEqual([[], 1, [`cache-${second}`, 'v', 'slave']]);
     expect(said).toEqual(['true', expect.stringContaining(`10.0.0.${second}`)]);
     expect(lines).toContainEqual(expect.stringContaining('+switch-master'));
-    expect(eventsOfKind(trace, 'role').filter((event) => trace.lanes[event] === second && roleNames[trace.arg(event, 0)] === 'leader')).toHaveLength(1);
+    expect(
+      eventsOfKind(trace, 'role').filter(
+        (event) => trace.lanes[event] === second && roleNames[trace.arg(event, 0)] === 'leader',
+      ),
+    ).toHaveLength(1);
   });
 
   it('recovers from the default faults, and repeats each run', () => {
