@@ -20,7 +20,7 @@ setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc');
 
 for (const [index, seed] of process.argv.slice(2).entries()) {
-  const { digest, violations } = run(tickets, { seed });
+  const { digest, violations } = run(tickets, { seed: Number(seed) });
   // A full collection is slow, so only every 20th line has the memory.
   const isMeasured = index % 20 === 19;
   if (isMeasured) collectGarbage();
