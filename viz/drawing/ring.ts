@@ -88,6 +88,7 @@ export class Ring {
         clients: side.clients.filter((id) => ids.includes(id)),
       })),
       clients: ids,
+      clientGapMin: focus.subjects.includes('watches') ? 30 : 6,
       radiusMax: canvas.isSmall ? 36 : plain === null ? 48 : 56,
     });
 
@@ -128,6 +129,7 @@ export class Ring {
   }
 
   private clientsFor(room: number): readonly Lane[] {
+    if (this.view.focus?.hidesClients === true) return [];
     const { clients } = this.model;
     const wanted = (this.view.clients ?? []).slice(0, room);
     const isChosen = ({ name }: Lane): boolean => wanted.includes(name);
