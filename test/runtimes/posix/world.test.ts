@@ -185,6 +185,24 @@ describe('the machine', () => {
 });
 
 describe('images', () => {
+  it('keep their changes after a restart, and lose them with the disk', () => {
+    const main = (guest: Guest): void => {
+      const fd = guest.open('/share/motd', appending);
+      guest.print(guest.read(fd));
+      guest.write(fd, '!');
+      guest.sleep(forever);
+    };
+    function* nemesis(self: Nemesis) {
+      for (const wipes of [false, true]) {
+        yield* self.sleep(200);
+        self.kill('main');
+        if (wipes) self.wipeDisk('main');
+        self.restart('main');
+      }
+    }
+    expect(run(main, { nemesis }).lines).toEqual(['welcome', 'welcome!', 'welcome']);
+  });
+
   it('are prepared once, and every run starts from its own copy', () => {
     const engine = scriptedEngine({
       prepare(guest) {
