@@ -5,6 +5,7 @@
  *     ts, js    A file, named by its first line. TypeScript must compile under `strict` and `nodenext`.
  *               A file that the document mentions only once is also run.
  *     go        A file, named by its first line. The document is skipped without Go.
+ *     sql       A file, named by its first line. The document is skipped without the Postgres engine.
  *     sh        Commands. They must exit with 0, or with 1 after `# fails` and 3 after `# inconclusive`.
  *     console   Commands after `$ `, with expected output lines. Numbers and `...` match anything.
  *     text      Not executed.
@@ -21,6 +22,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync }
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { missingBrowser } from '../browser/chromium.ts';
+import { canUseEngine } from '../engines.ts';
 import { hasEtcd } from '../etcd_process.ts';
 import { hasPostgres } from '../fleet/postgres.ts';
 import { hasOracle } from '../oracle.ts';
@@ -39,7 +41,7 @@ interface Command {
 }
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const fileLanguages = ['ts', 'js', 'go'];
+const fileLanguages = ['ts', 'js', 'go', 'sql'];
 const inClone = ['README.md', 'CONTRIBUTING.md'];
 const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
   (name) => `docs/${name}`,
@@ -188,12 +190,13 @@ function folderFor(path: string): string {
 
 async function runDocument(path: string): Promise<void> {
   if (!hasGo && blocksOf(path).some(({ language }) => language === 'go')) return;
+  if (blocksOf(path).some(({ language }) => language === 'sql') && !canUseEngine('postgres')) return;
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
     for (const { language, text } of blocksOf(path)) {
       if (fileLanguages.includes(language)) {
-        files.push(/^\/\/ (\S+)/.exec(text)?.[1] as string);
+        files.push(/^(?:\/\/|--) (\S+)/.exec(text)?.[1] as string);
         write(folder, { [files.at(-1) as string]: text });
       } else if (language !== 'text')
         for (const command of commandsOf(language, text)) await runCommand(command, folder, jobs);
@@ -219,7 +222,7 @@ it('every block has a known language, and no command is outside a block', () => 
   for (const path of documents) {
     for (const { language, text } of blocksOf(path)) {
       expect([...fileLanguages, 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
-      if (fileLanguages.includes(language)) expect(text, path).toMatch(/^\/\/ \S+\.\w+\n/);
+      if (fileLanguages.includes(language)) expect(text, path).toMatch(/^(?:\/\/|--) \S+\.\w+\n/);
       if (language === 'text') expect(text, path).not.toMatch(/^(?:\$|np[mx]) /m);
     }
     expect(read(path).replaceAll(/^```[^]*?^```$/gm, ''), path).not.toMatch(
