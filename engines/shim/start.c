@@ -11,7 +11,7 @@ int posix_budget = 1;
 
 extern char __stack_high, __heap_base, __start_posix_tls, __stop_posix_tls;
 
-/* The order is that of `Layout` in sim/runtimes/posix/program.ts. */
+/* The order is that of `Layout` in sim/runtimes/posix/kernel/program.ts. */
 static const void *const layout[] = {
     &__stack_high, &posix_budget, &__heap_base, &__start_posix_tls, &__stop_posix_tls,
 };

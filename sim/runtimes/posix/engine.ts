@@ -1,7 +1,7 @@
 /**
- * Finds the database engines, which are optional. An engine is a directory with `engine.json` and, in `root`, the
- * files that it adds to a machine. It is either the installed package `@detcd/NAME`, or what `npm run engines`
- * (tools/engines) last built into the user's cache. The package wins.
+ * Finds the database engines, which are optional. An engine is a directory with `engine.json` and, in `root`,
+ * the files that it adds to a machine. It is either the installed package `@detcd/NAME`, or what `npm run
+ * engines` (tools/engines) last built into the user's cache. The package wins.
  */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';

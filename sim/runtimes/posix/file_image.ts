@@ -1,6 +1,6 @@
 /**
- * File images: immutable trees of files that machines mount copy-on-write. An engine's own files are one, and a
- * service's prepared state, such as a data directory after `initdb` and the user's schema, is another.
+ * File images: immutable trees of files that machines mount copy-on-write. An engine's own files are one, and
+ * a service's prepared state, such as a data directory after `initdb` and the user's schema, is another.
  *
  * Mounting copies nothing, so every seed starts from the same state at no cost. The world copies a file to
  * the machine's disk when it is first written (see `LowerLayer`).
@@ -75,8 +75,9 @@ export class FileImage implements LowerLayer {
 }
 
 /**
- * Returns the files of a real directory, as they appear at `/`. Their contents are read when needed. The files in
- * a directory called `bin` are executable. The real permissions are ignored, because packages do not keep them.
+ * Returns the files of a real directory, as they appear at `/`. Their contents are read when needed. The
+ * files in a directory called `bin` are executable. The real permissions are ignored, because packages do not
+ * keep them.
  */
 export function imageOfDirectory(directory: string): FileImage {
   const entries: [string, ImageEntry][] = [];
@@ -107,8 +108,9 @@ export function recordMount(machine: VirtualMachine, image: FileImage): void {
 }
 
 /**
- * Returns what a machine has below the directory `root`, including what is only in the page cache. That is what
- * a process would find after SIGKILL. It does not change the run. Throws FileError if there is no such directory.
+ * Returns what a machine has below the directory `root`, including what is only in the page cache. That is
+ * what a process would find after SIGKILL. It does not change the run. Throws FileError if there is no such
+ * directory.
  */
 export function captureImage(machine: VirtualMachine, root: string): FileImage {
   const tree = new Tree(machine.disk);
@@ -130,8 +132,8 @@ export function captureImage(machine: VirtualMachine, root: string): FileImage {
 }
 
 /**
- * Returns the image that `prepare` computes, which must depend only on the engine and on `inputs` (JSON). It is
- * cached in this thread and on the real disk, so `prepare` runs once for all seeds. Errors are not cached.
+ * Returns the image that `prepare` computes, which must depend only on the engine and on `inputs` (JSON). It
+ * is cached in this thread and on the real disk, so `prepare` runs once for all seeds. Errors are not cached.
  */
 export function cachedImage(
   engine: { readonly hash: string },

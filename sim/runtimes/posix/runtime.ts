@@ -2,7 +2,7 @@
 import { UsageError } from '../../base/input.ts';
 import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
-import { Signal, type SignalName, SystemError } from './abi.ts';
+import { Signal, type SignalName, SystemError } from './kernel/abi.ts';
 import { clockCalls } from './calls/clocks.ts';
 import { fileCalls } from './calls/files.ts';
 import { ioCalls } from './calls/io.ts';
@@ -10,11 +10,11 @@ import { memoryCalls } from './calls/memory.ts';
 import { networkCalls } from './calls/network.ts';
 import { processCalls } from './calls/processes.ts';
 import { signalCalls } from './calls/signals.ts';
-import { AsyncifyExecutor, type SystemCalls } from './executor.ts';
+import { AsyncifyExecutor, type SystemCalls } from './kernel/executor.ts';
 import { type FileImage, imageOfDirectory, isProgram, recordMount } from './file_image.ts';
-import { type Command, Kernel, type PosixObserver } from './kernel.ts';
-import type { KernelProcess } from './process.ts';
-import { compile, type Instantiate, Program } from './program.ts';
+import { type Command, Kernel, type PosixObserver } from './kernel/kernel.ts';
+import type { KernelProcess } from './kernel/process.ts';
+import { compile, type Instantiate, Program } from './kernel/program.ts';
 
 /** A set of programs and their read-only files, such as a build of Postgres. */
 export interface Engine {
@@ -39,7 +39,10 @@ export interface PosixOptions {
   readonly image?: FileImage | ((host: ProcessHost) => FileImage) | undefined;
   /** Returns the first process's command. It is called at every boot, and may write `host.files` first. */
   readonly command: (host: ProcessHost) => Command;
-  /** The signal that the first process gets when the machine is stopped, like Docker's STOPSIGNAL (default SIGTERM). */
+  /**
+   * The signal that the first process gets when the machine is stopped, like Docker's STOPSIGNAL (default
+   * SIGTERM).
+   */
   readonly stopSignal?: SignalName | undefined;
   /** Returns the observer of one boot (default: none). */
   readonly observe?: ((host: ProcessHost) => PosixObserver) | undefined;
@@ -130,7 +133,10 @@ export class PosixProcess implements Process {
     this.first.onExit = (code) => host.exit(code);
   }
 
-  /** Sends a signal in an event of its own, by default to the first process. A process that has ended is skipped. */
+  /**
+   * Sends a signal in an event of its own, by default to the first process. A process that has ended is
+   * skipped.
+   */
   signal(name: SignalName, pid = this.first.pid): void {
     this.kernel.host.post(() => this.signalNow(name, pid));
   }
@@ -169,7 +175,9 @@ export class PosixRuntime implements Runtime<PosixProcess> {
     return new PosixProcess(kernel, command(host), stopSignal);
   }
 
-  /** Makes the memory of the running programs available to later runs. Call it from the service's `dispose`. */
+  /**
+   * Makes the memory of the running programs available to later runs. Call it from the service's `dispose`.
+   */
   dispose(): void {
     for (const kernel of this.kernels.values()) kernel.halt();
   }

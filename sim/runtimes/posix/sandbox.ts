@@ -1,7 +1,7 @@
 /**
- * Running programs outside a scenario's run: to prepare an image before it, or to look into a copy of a server's
- * files afterwards. A sandbox is a private world with one machine, no faults and a fixed seed. So what it
- * computes depends only on its inputs, and it never affects a run.
+ * Running programs outside a scenario's run: to prepare an image before it, or to look into a copy of a
+ * server's files afterwards. A sandbox is a private world with one machine, no faults and a fixed seed. So
+ * what it computes depends only on its inputs, and it never affects a run.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -13,10 +13,10 @@ import type { FileSystem } from '../../world/disk/filesystem.ts';
 import { addressOf, Dns } from '../../world/dns.ts';
 import { defaultLinks } from '../../world/network.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
-import { Signal, type SignalName } from './abi.ts';
+import { Signal, type SignalName } from './kernel/abi.ts';
 import { captureImage, type FileImage } from './file_image.ts';
-import type { Command, Kernel } from './kernel.ts';
-import type { KernelProcess } from './process.ts';
+import type { Command, Kernel } from './kernel/kernel.ts';
+import type { KernelProcess } from './kernel/process.ts';
 import { bootKernel, type Engine, startCommand } from './runtime.ts';
 
 /** How much virtual time a blocking step may take. */
@@ -43,7 +43,10 @@ export class BlockingConnection {
   private readonly socket: TcpSocket;
   private readonly timeoutNs: number;
 
-  /** Connects to a port on 127.0.0.1, or to a Unix socket. Each call waits for up to `timeoutNs` (default 10 min). */
+  /**
+   * Connects to a port on 127.0.0.1, or to a Unix socket. Each call waits for up to `timeoutNs` (default 10
+   * min).
+   */
   constructor(world: World, machine: VirtualMachine, port: number | string, timeoutNs = defaultTimeoutNs) {
     this.world = world;
     this.timeoutNs = timeoutNs;
@@ -95,8 +98,8 @@ export interface SandboxOptions {
   /** Further files that the machine has at first (default: none). */
   readonly image?: FileImage | undefined;
   /**
-   * The offset of its wall clock from the start of a run, in nanoseconds. The default is minus one day, so that
-   * the timestamps in a prepared image lie in the past.
+   * The offset of its wall clock from the start of a run, in nanoseconds. The default is minus one day, so
+   * that the timestamps in a prepared image lie in the past.
    */
   readonly clockOffsetNs?: number;
 }
@@ -156,7 +159,9 @@ export class Sandbox {
     return this.waitForExit();
   }
 
-  /** Runs the machine until the condition holds, and returns true. Returns false if the command exits first. */
+  /**
+   * Runs the machine until the condition holds, and returns true. Returns false if the command exits first.
+   */
   runUntil(isDone: () => boolean, timeoutNs = defaultTimeoutNs): boolean {
     const { world } = this;
     const isOver = (): boolean => this.code !== null || world.violations.length > 0 || isDone();

@@ -1,17 +1,18 @@
 /**
- * Scripted programs, with which the kernel is tested where no C toolchain is installed. A script is a function
- * that makes system calls. It has a real linear memory, and the same exports as a program that Asyncify has
- * rewritten. Its "call stack" is the list of the results that it has got so far: unwinding saves that list,
- * and rewinding runs the function again from its start. So a script must touch the outside only through `Guest`.
+ * Scripted programs, with which the kernel is tested where no C toolchain is installed. A script is a
+ * function that makes system calls. It has a real linear memory, and the same exports as a program that
+ * Asyncify has rewritten. Its "call stack" is the list of the results that it has got so far: unwinding saves
+ * that list, and rewinding runs the function again from its start. So a script must touch the outside only
+ * through `Guest`.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { Errno } from '../../../sim/runtimes/posix/abi.ts';
-import type { LinearMemory } from '../../../sim/runtimes/posix/memory.ts';
+import { Errno } from '../../../sim/runtimes/posix/kernel/abi.ts';
+import type { LinearMemory } from '../../../sim/runtimes/posix/kernel/memory.ts';
 import type { Engine } from '../../../sim/runtimes/posix/posix.ts';
-import type { Import, Instantiate } from '../../../sim/runtimes/posix/program.ts';
+import type { Import, Instantiate } from '../../../sim/runtimes/posix/kernel/program.ts';
 
 /** A program's main function, a signal handler or a thread's function. */
 export type Routine = (guest: Guest) => unknown;

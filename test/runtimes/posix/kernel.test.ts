@@ -1,8 +1,10 @@
-/** Processes, threads, signals and scheduling, with scripted programs. programs.engine.test.ts uses real C. */
+/**
+ * Processes, threads, signals and scheduling, with scripted programs. programs.engine.test.ts uses real C.
+ */
 import { describe, expect, it } from 'vitest';
-import { Signal } from '../../../sim/runtimes/posix/abi.ts';
+import { Signal } from '../../../sim/runtimes/posix/kernel/abi.ts';
 import { parseCommand } from '../../../sim/runtimes/posix/calls/shell.ts';
-import { ActionFlag, setOf } from '../../../sim/runtimes/posix/signals.ts';
+import { ActionFlag, setOf } from '../../../sim/runtimes/posix/kernel/signals.ts';
 import { type Guest, type GuestProgram, named, scriptedEngine, Variable } from './guest.ts';
 import { runPrograms } from './support.ts';
 

@@ -54,7 +54,12 @@ describe.runIf(canUseEngine('postgres') && canUseEngine('valkey'))('PostgreSQL a
   });
 
   it('report an endless recursion as an error before V8 runs out of stack', () => {
-    const statements = ['select in_sql()', 'select in_plpgsql()', `select repeat('[', 100000)::jsonb`, `select ${'1+'.repeat(20_000)}1`];
+    const statements = [
+      'select in_sql()',
+      'select in_plpgsql()',
+      `select repeat('[', 100000)::jsonb`,
+      `select ${'1+'.repeat(20_000)}1`,
+    ];
     const { violations } = run({
       machines: { db: postgres({ setup: './testdata/recursion.sql' }) },
       nemesis: { faults: [] },

@@ -1,8 +1,10 @@
-/** The system calls for clocks and timers. All follow the machine's clock, with its drift, steps and freezes. */
-import { Errno, Signal } from '../abi.ts';
-import { failUnsupported, type SystemCalls } from '../executor.ts';
-import type { Kernel } from '../kernel.ts';
-import type { Blocking, KernelProcess } from '../process.ts';
+/**
+ * The system calls for clocks and timers. All follow the machine's clock, with its drift, steps and freezes.
+ */
+import { Errno, Signal } from '../kernel/abi.ts';
+import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import type { Blocking, KernelProcess } from '../kernel/process.ts';
 
 const Clock = { realtime: 0, processCpu: 2, threadCpu: 3, realtimeCoarse: 5, last: 7 } as const;
 const realTimer = 0;

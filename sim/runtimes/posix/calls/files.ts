@@ -1,11 +1,11 @@
 /** The system calls on paths and metadata. They resolve relative paths, and leave the rest to the world. */
 import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
 import type { FileType } from '../../../world/disk/inodes.ts';
-import { Errno, hasFlag, OpenFlag, SystemError, userId } from '../abi.ts';
-import { DiskFile, type OpenFile } from '../descriptors.ts';
-import type { SystemCalls } from '../executor.ts';
-import type { Kernel } from '../kernel.ts';
-import { Socket } from '../sockets.ts';
+import { Errno, hasFlag, OpenFlag, SystemError, userId } from '../kernel/abi.ts';
+import { DiskFile, type OpenFile } from '../kernel/descriptors.ts';
+import type { SystemCalls } from '../kernel/executor.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import { Socket } from '../kernel/sockets.ts';
 
 /** AT_FDCWD. */
 const workingDirectory = -100;
@@ -30,7 +30,8 @@ const nameOffset = 19;
 /** Makes a path of the running process absolute. */
 export function absolutePath(kernel: Kernel, path: string, directory = workingDirectory): string {
   if (path === '' || path.startsWith('/')) return path;
-  return `${directory === workingDirectory ? kernel.process.directory : diskFileOf(kernel, directory, 'ENOTDIR').path}/${path}`;
+  if (directory === workingDirectory) return `${kernel.process.directory}/${path}`;
+  return `${diskFileOf(kernel, directory, 'ENOTDIR').path}/${path}`;
 }
 
 const pathAt = (kernel: Kernel, at: number, directory?: number): string =>

@@ -1,11 +1,11 @@
 /** The system calls that work on any descriptor: reading, writing, waiting, duplicating and closing. */
 import { nsPerMs } from '../../../../core/limits.ts';
-import { Errno, hasFlag, OpenFlag, Poll, Signal, SystemError } from '../abi.ts';
-import { DiskFile, type OpenFile, PipeBuffer, PipeEnd } from '../descriptors.ts';
-import { failUnsupported, type SystemCalls } from '../executor.ts';
-import type { Kernel } from '../kernel.ts';
-import type { Block, Memory } from '../memory.ts';
-import type { Blocking } from '../process.ts';
+import { Errno, hasFlag, OpenFlag, Poll, Signal, SystemError } from '../kernel/abi.ts';
+import { DiskFile, type OpenFile, PipeBuffer, PipeEnd } from '../kernel/descriptors.ts';
+import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import type { Block, Memory } from '../kernel/memory.ts';
+import type { Blocking } from '../kernel/process.ts';
 
 /** The flags of send(2) and recv(2). */
 export const MessageFlag = { peek: 2, dontWait: 0x40, waitAll: 0x100, noSignal: 0x4000 } as const;
@@ -175,8 +175,8 @@ function* select(
     [writes, Poll.out | Poll.error],
     [exceptions, 0],
   ] as const;
-  for (const [set, wanted] of sets)
-    for (let fd = 0; set !== 0 && fd < count; fd++)
+  for (const [set, wanted] of sets.filter(([at]) => at !== 0))
+    for (let fd = 0; fd < count; fd++)
       if (hasFlag(memory.view.getUint8(set + (fd >> 3)), 1 << (fd & 7)))
         interests.push({ fd, file: process.descriptors.get(fd), wanted, set });
   if (!(yield* awaitAny(kernel, interests, timeoutNs))) return -Errno.EINTR;

@@ -1,9 +1,9 @@
 /** The system calls for the heap, anonymous mappings and System V shared memory. */
 import { msg } from '../../../base/message.ts';
-import { Errno, hasFlag, SystemError } from '../abi.ts';
-import { failUnsupported, type SystemCalls } from '../executor.ts';
-import type { Kernel, Segment } from '../kernel.ts';
-import { memoryBytesMax, type Region } from '../memory.ts';
+import { Errno, hasFlag, SystemError } from '../kernel/abi.ts';
+import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
+import type { Kernel, Segment } from '../kernel/kernel.ts';
+import { memoryBytesMax, type Region } from '../kernel/memory.ts';
 
 const MapFlag = { shared: 1, fixed: 0x10, anonymous: 0x20, hugePages: 0x40000 } as const;
 const IpcFlag = { create: 0o1000, exclusive: 0o2000 } as const;

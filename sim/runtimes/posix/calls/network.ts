@@ -4,12 +4,12 @@ import { nsPerSecond } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/tcp_bridge.ts';
 import { addressOf } from '../../../world/dns.ts';
 import { ipOf, isLoopback, type SocketAddress } from '../../../world/ports.ts';
-import { Errno, hasFlag, OpenFlag, SystemError } from '../abi.ts';
-import { type OpenFile, PipeBuffer, PipeEnd } from '../descriptors.ts';
-import { failUnsupported, type SystemCalls } from '../executor.ts';
-import type { Kernel } from '../kernel.ts';
-import type { Blocking } from '../process.ts';
-import { Family, optionKey, Socket, SocketOption, streamType } from '../sockets.ts';
+import { Errno, hasFlag, OpenFlag, SystemError } from '../kernel/abi.ts';
+import { type OpenFile, PipeBuffer, PipeEnd } from '../kernel/descriptors.ts';
+import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import type { Blocking } from '../kernel/process.ts';
+import { Family, optionKey, Socket, SocketOption, streamType } from '../kernel/sockets.ts';
 import { absolutePath, openFile } from './files.ts';
 import { addPair, awaitEvent, buffersAt, receive, send } from './io.ts';
 
@@ -56,7 +56,10 @@ function addressAt(kernel: Kernel, { family }: Socket, at: number): SocketAddres
   return machine === undefined ? { machine: 0, port, ip } : { machine, port };
 }
 
-/** Stores a `struct sockaddr` and its size, if `at` is not null. A Unix socket without a path has only a family. */
+/**
+ * Stores a `struct sockaddr` and its size, if `at` is not null. A Unix socket without a path has only a
+ * family.
+ */
 function storeAddress(
   { memory }: Kernel,
   { family }: Socket,

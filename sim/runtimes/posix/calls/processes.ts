@@ -1,9 +1,9 @@
 /** The system calls for processes and threads, and for what a process knows about itself. */
-import { Errno, hasFlag, SystemError, userId } from '../abi.ts';
-import type { SystemCalls } from '../executor.ts';
-import { exitStatus, type Kernel } from '../kernel.ts';
-import { memoryBytesMax } from '../memory.ts';
-import { type Blocking, type KernelProcess, type OpenCall, Thread } from '../process.ts';
+import { Errno, hasFlag, SystemError, userId } from '../kernel/abi.ts';
+import type { SystemCalls } from '../kernel/executor.ts';
+import { exitStatus, type Kernel } from '../kernel/kernel.ts';
+import { memoryBytesMax } from '../kernel/memory.ts';
+import { type Blocking, type KernelProcess, type OpenCall, Thread } from '../kernel/process.ts';
 import { absolutePath } from './files.ts';
 import { allocate } from './memory.ts';
 import { execCommand } from './shell.ts';
@@ -11,7 +11,9 @@ import { execCommand } from './shell.ts';
 const noHang = 1;
 /** V8's own stack is not larger than the upper limit, so a thread could not use more. */
 const threadStackBytes = { min: 256 * 1024, max: 1024 * 1024 };
-/** In PostgreSQL's recursions, a call stack that Asyncify saves in this size takes at most 600 of V8's 984 KB. */
+/**
+ * In PostgreSQL's recursions, a call stack that Asyncify saves in this size takes at most 600 of V8's 984 KB.
+ */
 const savedStackBytesMax = 128 * 1024;
 /** The size of each field of `struct utsname`. */
 const nameFieldBytes = 65;
@@ -86,7 +88,9 @@ function* waitForFutex(kernel: Kernel, address: number, timeoutNs: number): Bloc
   return { ready: 0, signal: -Errno.EINTR, timeout: -Errno.ETIMEDOUT }[outcome];
 }
 
-/** A private address may mean something else in another process. That one then merely checks its lock again. */
+/**
+ * A private address may mean something else in another process. That one then merely checks its lock again.
+ */
 function wakeFutex({ processes, process }: Kernel, address: number): number {
   for (const { image, threads } of processes.values())
     for (const thread of threads) if (thread.futex === address && image === process.image) thread.futex = 0;

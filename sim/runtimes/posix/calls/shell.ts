@@ -6,9 +6,9 @@
  * Anything else, such as a pipeline or a variable, is reported as not simulated.
  */
 import { FileError } from '../../../world/disk/inodes.ts';
-import { OpenFlag, SystemError } from '../abi.ts';
-import { failUnsupported } from '../executor.ts';
-import { exitStatus, type Kernel } from '../kernel.ts';
+import { OpenFlag, SystemError } from '../kernel/abi.ts';
+import { failUnsupported } from '../kernel/executor.ts';
+import { exitStatus, type Kernel } from '../kernel/kernel.ts';
 import { absolutePath, openFile } from './files.ts';
 
 /** Makes descriptor `fd` refer to a file, or with `>&` to what another descriptor refers to. */

@@ -1,10 +1,12 @@
-/** The system calls for signals. A `sigset_t` is larger than its first word, which has all signals that exist. */
-import { Errno, hasFlag } from '../abi.ts';
-import type { SystemCalls } from '../executor.ts';
-import type { Kernel } from '../kernel.ts';
-import type { Memory } from '../memory.ts';
-import type { Blocking } from '../process.ts';
-import { setOf, signalMax, uncatchable } from '../signals.ts';
+/**
+ * The system calls for signals. A `sigset_t` is larger than its first word, which has all signals that exist.
+ */
+import { Errno, hasFlag } from '../kernel/abi.ts';
+import type { SystemCalls } from '../kernel/executor.ts';
+import type { Kernel } from '../kernel/kernel.ts';
+import type { Memory } from '../kernel/memory.ts';
+import type { Blocking } from '../kernel/process.ts';
+import { setOf, signalMax, uncatchable } from '../kernel/signals.ts';
 import { selectProcesses } from './processes.ts';
 
 const signalSetBytes = 128;

@@ -1,6 +1,6 @@
 /**
- * The signal state of a process, as in signal(7). Only the standard signals, 1 to 31, exist. They do not queue:
- * a signal that is already pending is merged with the earlier one. A set of signals is a 32-bit mask.
+ * The signal state of a process, as in signal(7). Only the standard signals, 1 to 31, exist. They do not
+ * queue: a signal that is already pending is merged with the earlier one. A set of signals is a 32-bit mask.
  */
 import { hasFlag, Signal } from './abi.ts';
 

@@ -2,14 +2,14 @@
  * Stream sockets over the world's TCP, for IPv4 and for Unix paths. The world's sockets are already
  * non-blocking sockets with Linux's results. This adds the states before a connection, options and peeking.
  */
-import type { SocketAddress } from '../../world/ports.ts';
-import type { TcpListener } from '../../world/tcp.ts';
+import type { SocketAddress } from '../../../world/ports.ts';
+import type { TcpListener } from '../../../world/tcp.ts';
 import {
   defaultKeepAlive,
   type TcpErrorCode,
   tcpBufferBytes,
   type TcpSocket,
-} from '../../world/tcp_socket.ts';
+} from '../../../world/tcp_socket.ts';
 import { Errno, hasFlag, OpenFlag, Poll } from './abi.ts';
 import { endOfFile, OpenFile } from './descriptors.ts';
 

@@ -2,8 +2,8 @@
  * Programs and their instances. A program is a WebAssembly module that engines/shim/link.mjs has built. Each
  * `exec` takes an instance, which the process then shares with everything that it forks.
  *
- * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major GC,
- * so with a new instance for each boot, a swarm would hold the memories of many finished runs.
+ * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major
+ * GC, so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
 import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
@@ -35,7 +35,9 @@ export type Instantiate = (resolve: (name: string) => Import) => ProgramExports;
 /** What executes the imports of an instance. */
 export interface ImportHandler {
   systemCall(name: string, args: number[]): number;
-  /** Calls a function of the program for LLVM's setjmp. Returns `fallback` if a longjmp leaves that function. */
+  /**
+   * Calls a function of the program for LLVM's setjmp. Returns `fallback` if a longjmp leaves that function.
+   */
   invoke(target: (...args: unknown[]) => unknown, args: unknown[], fallback: 0 | 0n): unknown;
 }
 
@@ -67,9 +69,9 @@ const unwindBufferBytes = 4 * 2 ** 20;
 const reusedBytesMax = 512 * 2 ** 20;
 
 /**
- * Compiles a module with V8's baseline compiler only. Optimizing Postgres takes about 10 s of CPU time, and makes
- * it no faster. The flags affect only speed. A module keeps the setting of dynamic tiering that it was created
- * with, so other modules are optimized as usual.
+ * Compiles a module with V8's baseline compiler only. Optimizing Postgres takes about 10 s of CPU time, and
+ * makes it no faster. The flags affect only speed. A module keeps the setting of dynamic tiering that it was
+ * created with, so other modules are optimized as usual.
  */
 export function compile(bytes: Uint8Array): Instantiate {
   setFlagsFromString('--no-wasm-tier-up --no-wasm-dynamic-tiering');

@@ -1,10 +1,10 @@
 /**
- * File descriptors and what they refer to, apart from sockets. As on Linux, an `OpenFile` holds the offset and
- * the status flags, so `dup` and `fork` share them, and it is closed with its last descriptor.
+ * File descriptors and what they refer to, apart from sockets. As on Linux, an `OpenFile` holds the offset
+ * and the status flags, so `dup` and `fork` share them, and it is closed with its last descriptor.
  *
  * Its methods never block. They return -EAGAIN, and the system call then waits for the file's `events`.
  */
-import type { FileSystem } from '../../world/disk/filesystem.ts';
+import type { FileSystem } from '../../../world/disk/filesystem.ts';
 import { Errno, hasFlag, OpenFlag, Poll, SystemError } from './abi.ts';
 
 /** No bytes, which a read returns at the end of a file. */

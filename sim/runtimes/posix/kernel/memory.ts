@@ -1,6 +1,6 @@
 /**
- * The memory of a program and of all processes that were forked from it. WebAssembly has no page tables, so they
- * all use one linear memory:
+ * The memory of a program and of all processes that were forked from it. WebAssembly has no page tables, so
+ * they all use one linear memory:
  *
  *     | main stack | constants | variables | heap chunks, thread stacks, shared memory, saved copies ... |
  *
@@ -128,8 +128,9 @@ export class Memory {
 
   /** Reads an array of strings that ends with a null pointer, such as `argv`. */
   texts(at: number): string[] {
+    if (at === 0) return [];
     const texts: string[] = [];
-    for (let next = at; at !== 0 && this.int(next) !== 0; next += 4) texts.push(this.text(this.int(next)));
+    for (let next = at; this.int(next) !== 0; next += 4) texts.push(this.text(this.int(next)));
     return texts;
   }
 

@@ -1,10 +1,10 @@
 /**
- * Runs a thread's WebAssembly, and its system calls. A call that must wait cannot block the simulator's thread.
- * It returns at once while Asyncify *unwinds* the program's call stack into bytes. In the thread's next turn,
- * Asyncify *rewinds* the stack, which enters the same import again, and the call continues:
+ * Runs a thread's WebAssembly, and its system calls. A call that must wait cannot block the simulator's
+ * thread. It returns at once while Asyncify *unwinds* the program's call stack into bytes. In the thread's
+ * next turn, Asyncify *rewinds* the stack, which enters the same import again, and the call continues:
  *
- *     turn 1   posix_start -> main -> read -> [readv yields]            unwind: each function saves its locals
- *     turn 2   posix_start -> main -> read -> [readv resumes] -> ...    rewind: each function restores them
+ *     turn 1   posix_start -> main -> read -> [readv yields]          unwind: each function saves its locals
+ *     turn 2   posix_start -> main -> read -> [readv resumes] -> ...  rewind: each function restores them
  *
  * Two kinds of import call back into the program, so they can be in the middle of such a stack: a system call
  * that runs a signal handler, and `invoke_*`, through which LLVM implements setjmp. They save their own state
@@ -12,10 +12,10 @@
  *
  * As on Linux, signals are delivered and threads are preempted when a system call returns.
  */
-import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
-import { fullySimulated, noFailure } from '../../run/process.ts';
-import { FileError } from '../../world/disk/inodes.ts';
-import { withLoopLimit } from '../../world/open_call.ts';
+import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
+import { fullySimulated, noFailure } from '../../../run/process.ts';
+import { FileError } from '../../../world/disk/inodes.ts';
+import { withLoopLimit } from '../../../world/open_call.ts';
 import { Errno, hasFlag, Signal, SystemError } from './abi.ts';
 import type { Executor, Kernel } from './kernel.ts';
 import type { Blocking, OpenCall, Suspension, Thread } from './process.ts';

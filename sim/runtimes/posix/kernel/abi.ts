@@ -2,7 +2,7 @@
  * The constants that the kernel shares with programs. They are those of Emscripten's headers: Linux's values,
  * except for errors, which have WASI's numbers. A system call returns an error as a negative number.
  */
-import { WasiErrno } from '../wasi_errno.ts';
+import { WasiErrno } from '../../wasi_errno.ts';
 
 /** The errors that the kernel returns. */
 export const Errno = {

@@ -1,11 +1,12 @@
 /**
- * The kernel of one boot: its processes, their life cycle and their signals. To the world, all of them together
- * are one process, as in a container. A fault kills or pauses them all, and they all end with the first one.
+ * The kernel of one boot: its processes, their life cycle and their signals. To the world, all of them
+ * together are one process, as in a container. A fault kills or pauses them all, and they all end with the
+ * first one.
  *
  * Files, TCP, names and clocks are the world's. The system calls in calls/ only translate.
  */
 import { posix } from 'node:path';
-import type { ProcessHost } from '../../run/process.ts';
+import type { ProcessHost } from '../../../run/process.ts';
 import { hasFlag, Signal, SystemError } from './abi.ts';
 import { LineOutput, type OpenFile, PipeBuffer, PipeEnd } from './descriptors.ts';
 import { type Mapping, type Memory, Region } from './memory.ts';

@@ -10,9 +10,9 @@
  *
  * That lets statements overlap, and lets a timer interrupt a thread that never waits.
  */
-import type { ProcessHost } from '../../run/process.ts';
-import type { RandomStream } from '../../world/random.ts';
-import { drawLatenessNs } from '../../world/time.ts';
+import type { ProcessHost } from '../../../run/process.ts';
+import type { RandomStream } from '../../../world/random.ts';
+import { drawLatenessNs } from '../../../world/time.ts';
 import type { Blocking, Suspension, Thread } from './process.ts';
 
 /** What ends a wait. It needs at least one of them. */
@@ -32,9 +32,13 @@ export type WaitOutcome = 'ready' | 'signal' | 'timeout';
 const pointNs = 500;
 /** How many preemption points a system call counts as. */
 export const systemCallPoints = 4;
-/** Each boot draws one of these as its mean quantum, so that seeds differ in how much statements interleave. */
+/**
+ * Each boot draws one of these as its mean quantum, so that seeds differ in how much statements interleave.
+ */
 const meanQuanta = [100, 1000, 5000];
-/** A thread that keeps computing gets ever longer turns, up to 10 ms. Short ones would only waste real time. */
+/**
+ * A thread that keeps computing gets ever longer turns, up to 10 ms. Short ones would only waste real time.
+ */
 const quantumMax = 20_000;
 /** The range of the time from a wake-up to the thread's turn. */
 const wakeNs = [2000, 40_000] as const;
