@@ -45,7 +45,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const folder = project({});
     const ran = detcdIn(folder, 'run', 'all-alone', '--seed', '2', '--duration', '3s', '--etcd', '3.6');
     expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('--etcd 3.6')]);
-    expect(detcdIn(folder, 'replay', 'runs/all-alone-2/trace.detcd').code).toBe(0);
+    expect(detcdIn(folder, 'replay', 'runs/all-alone-2-3.6/trace.detcd').code).toBe(0);
   });
 
   it('serves an unmodified Node program', () => {
@@ -69,11 +69,11 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it.each([
-    ['loses an acknowledged write (#14370)', 'all-alone', 'history/linearizability', 1, {}],
-    ['skips an entry after a crash (#13766)', 'multi-key-txns', 'etcd/hash-kv', 18, { durationMs: 5000 }],
-  ] as const)('3.5.0 %s, and 3.6 does not', (_, name, id, first, request) => {
-    const seed = findSeed(name, id, first, { ...request, etcd: 'v3.5.0' });
-    expect(violatedIn(runOf(name, seed, { ...request, etcd: '3.6' }))).toEqual([]);
+    ['loses an acknowledged write (#14370)', 'all-alone', 'history/linearizability', 23],
+    ['skips an entry after a crash (#13766)', 'multi-key-txns', 'etcd/hash-kv', 18],
+  ] as const)('3.5.0 %s, and 3.6 does not', (_, name, id, first) => {
+    const seed = findSeed(name, id, first, { durationMs: 5000, etcd: 'v3.5.0' });
+    expect(violatedIn(runOf(name, seed, { durationMs: 5000, etcd: '3.6' }))).toEqual([]);
   });
 
   it('3.6 diverges after a txn whose read fails (#18667), and 3.7 does not', () => {
