@@ -15,7 +15,7 @@ export const enginesDirectory = join(repository, 'engines');
 
 /** Returns the sorted relative paths of all files below a directory. */
 function filesBelow(directory) {
-  return readdirSync(directory, { recursive: true })
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((path) => statSync(join(directory, path)).isFile())
     .sort((a, b) => (a < b ? -1 : 1));
 }

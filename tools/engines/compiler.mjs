@@ -24,7 +24,7 @@ const emscriptenHint = `To install it:
   export PATH="$PATH:$HOME/emscripten/bin"`;
 
 /** Warnings in third-party code are of no use here. */
-const flags = [...targetFlags, '-w'];
+const baseFlags = [...targetFlags, '-w'];
 
 /** Debian keeps zic in /usr/sbin, which only root has on its PATH. */
 const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'];
@@ -64,7 +64,7 @@ export async function createCompiler(jobs) {
   const llvm = config('LLVM_ROOT');
   const sysroot = join(config('CACHE'), 'sysroot');
   const libraries = join(sysroot, 'lib', 'wasm32-emscripten');
-  const inputs = [emscriptenVersion, flags, llvm, sysroot, systemLibraries];
+  const inputs = [emscriptenVersion, baseFlags, llvm, sysroot, systemLibraries];
   const bin = await stage({ name: 'compiler', title: 'Preparing the compiler', inputs }, async (step) => {
     await step.run('embuilder', ['build', ...systemLibraries]);
     // What the C library imports is not an error when `configure` links a test program. Anything else is.
@@ -76,7 +76,7 @@ export async function createCompiler(jobs) {
       rmSync(join(step.directory, tool), { force: true });
       symlinkSync(join(llvm, tool), join(step.directory, tool));
     }
-    const clang = [join(llvm, 'clang'), ...flags, `--sysroot=${sysroot}`]
+    const clang = [join(llvm, 'clang'), ...baseFlags, `--sysroot=${sysroot}`]
       .map((word) => `'${word}'`)
       .join(' ');
     const script = `#!/bin/sh
@@ -108,7 +108,7 @@ export function cFiles(root, directory, except = []) {
 
 class Compiler {
   /** What decides the compiler's output, as an input of stages. */
-  identity = [emscriptenVersion, flags];
+  identity = [emscriptenVersion, baseFlags];
 
   constructor({ bin, llvm, binaryen, emscripten, sysroot, jobs }) {
     this.jobs = jobs;

@@ -8,7 +8,7 @@ import { fail, requireNode, run } from '../setup.mjs';
 import { createCompiler, requireTools } from './compiler.mjs';
 import { postgres } from './postgres.mjs';
 import { addLocalSource, fetchSource } from './sources.mjs';
-import { BuildError, stagesDirectory } from './stage.mjs';
+import { BuildError, print, stagesDirectory } from './stage.mjs';
 import { valkey } from './valkey.mjs';
 
 const recipes = { valkey, postgres };
@@ -54,7 +54,7 @@ async function build(names, { source, jobs, pack }) {
     publish(name, directory);
     publish(`${name}-source`, tree);
     const [{ title, version }] = recipes[name].sources;
-    console.log(`${title} ${version} is ready: ${directory}`);
+    print(`${title} ${version} is ready: ${directory}`);
     if (pack === undefined) continue;
     mkdirSync(fromUser(pack), { recursive: true });
     run('npm', ['pack', '--loglevel=error', '--pack-destination', fromUser(pack)], { cwd: directory });
@@ -64,7 +64,7 @@ async function build(names, { source, jobs, pack }) {
 requireNode();
 const { values, positionals } = readArguments();
 if (values.help) {
-  console.log(usage);
+  print(usage);
   process.exit(0);
 }
 const unknown = positionals.find((name) => !Object.hasOwn(recipes, name));

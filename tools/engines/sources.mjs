@@ -2,7 +2,7 @@
 // pinned one, whether it was downloaded or given with `--source`.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { BuildError, sha256, stagesDirectory } from './stage.mjs';
+import { BuildError, print, sha256, stagesDirectory } from './stage.mjs';
 
 /** The releases that the engines are built from. `debian` is the source package with the same tarball. */
 export const sources = {
@@ -70,7 +70,7 @@ export function addLocalSource(path) {
 export async function fetchSource(source) {
   const tarball = tarballOf(source);
   if (existsSync(tarball) && sha256(readFileSync(tarball)) === source.sha256) return;
-  console.log(`Downloading ${describe(source)} from ${source.url}`);
+  print(`Downloading ${describe(source)} from ${source.url}`);
   const fix = 'Download the tarball in another way, and pass it with --source.';
   let bytes;
   try {

@@ -21,6 +21,9 @@ export const stagesDirectory = join(
   'stages',
 );
 
+/** Prints a line for the user. */
+export const print = (line) => process.stdout.write(`${line}\n`);
+
 /** Returns the SHA-256 of a string or of bytes, in hexadecimal. */
 export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
 
@@ -39,7 +42,7 @@ export async function stage({ name, title, inputs }, build) {
     const step = new Step(directory, title);
     await build(step).finally(() => step.stop());
     writeFileSync(marker, '');
-    console.log(`${title}: done in ${step.seconds()} s`);
+    print(`${title}: done in ${step.seconds()} s`);
     return directory;
   } finally {
     unlock();
@@ -59,7 +62,7 @@ async function lock(path, title) {
     const owner = existsSync(path) ? Number(readFileSync(path, 'utf8')) : undefined;
     if (owner === undefined) continue;
     if (!isAlive(owner)) rmSync(path, { force: true });
-    else if (attempt === 0) console.log(`${title}: waiting for process ${owner}, which builds the same`);
+    else if (attempt === 0) print(`${title}: waiting for process ${owner}, which builds the same`);
   }
 }
 
@@ -83,8 +86,8 @@ class Step {
     this.title = title;
     this.log = `${directory}.log`;
     writeFileSync(this.log, '');
-    console.log(`${title} ...`);
-    this.#timer = setInterval(() => console.log(`${title}: ${this.progress}, ${this.seconds()} s`), 20_000);
+    print(`${title} ...`);
+    this.#timer = setInterval(() => print(`${title}: ${this.progress}, ${this.seconds()} s`), 20_000);
   }
 
   seconds() {

@@ -75,13 +75,13 @@ const reserved: Readonly<Record<string, string>> = {
 /** Validates the options and adds their defaults. Throws UsageError. */
 export function settingsOf(options: RedisOptions): RedisSettings {
   checkInput(optionsSchema, options, 'redis()');
-  const { replicas = 0, sentinels = 0, config = {}, sentinelConfig = {} } = options;
+  const { replicas = 0, sentinels = 0, config = {} } = options;
   for (const name of Object.keys(config))
     if (Object.hasOwn(reserved, name.toLowerCase()))
       throw new UsageError(`redis(): \`config\` cannot set ${name}: ${reserved[name.toLowerCase()]}.`);
   if (sentinels === 0 && options.sentinelConfig !== undefined)
     throw new UsageError('redis(): `sentinelConfig` has no effect without Sentinels: set `sentinels`.');
-  return { ...options, replicas, sentinels, config, sentinelConfig };
+  return { ...options, replicas, sentinels, config, sentinelConfig: options.sentinelConfig ?? {} };
 }
 
 /** Quotes a word as Valkey's configuration parser expects. */

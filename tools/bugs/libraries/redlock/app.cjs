@@ -16,6 +16,6 @@ async function work() {
   await lock.release();
 }
 
-(async () => {
+void (async () => {
   for (; ; await sleep(300)) await work().catch(() => {});
 })();
