@@ -35,8 +35,8 @@ export function shortCall(operation: Operation, plain: BeginnerLevel | null): st
   const { method, label } = operation;
   if (plain !== null) return translated(plainCall(operation));
   if (method !== 'other' || !/^[[{]/.test(label)) return label.replaceAll(/ \d{9,}/g, '');
-  const { op, ...others } = fieldsOf(label);
-  return stringsIn([op, others]).join(' ').trim() || label;
+  const { op, path, ...others } = fieldsOf(label);
+  return stringsIn([op, path, others]).join(' ').trim() || label;
 }
 
 /** Returns the strings in a JSON value, in order, without the field names. */
@@ -55,6 +55,7 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
   if (result.endsWith('not capable')) return t`not ready`;
   // An error of etcd's ends with its cause: "etcdserver: mvcc: database space exceeded".
   if (status !== Status.ok) return translated(result.split(': ').at(-1) ?? '');
+  if (result === 'null') return t`not found`;
   if (!/^[[{]/.test(result)) return translated(result.replaceAll(/ \d{9,}/g, ''));
   const { value = response['result'] } = fieldsOf(result);
   if (value === null) return t`not found`;
@@ -63,10 +64,10 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
     : formatValue(value);
 }
 
-/** Returns the last operation that a client had begun by `atNs`. */
+/** Returns the last operation that a client had begun by `atNs`, or the one that returns at that instant. */
 export function latestOperation({ operations }: RunModel, lane: number, atNs: number): Operation | undefined {
   const rows = operations.rowsOf(lane);
-  const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
+  const next = firstEndingAfter(rows, operations.columns.endNs, atNs - 1);
   const row = [rows[next], rows[next - 1]].find(
     (each) => each !== undefined && (operations.columns.startNs[each] as number) <= atNs,
   );

@@ -58,7 +58,7 @@ const sameFault: Lesson = {
       },
       reveal: noted(/^c1 stored/),
       answer:
-        'etcd acknowledges a write only when a majority has it on disk. This leader can’t reach a majority, so the request from c1 times out.',
+        'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out.',
       assert: {
         claim: 'The write from c1 was not acknowledged.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored false',

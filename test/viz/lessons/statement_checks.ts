@@ -1279,7 +1279,7 @@ const redis: StatementChecks[] = [
       [w, w.other(1, 'note', /^c1 writes/)].map((each) => each.cutOff() === `${each.leader()} c1`),
     'Now c1 writes x.': (w) => w.during('c1 invoke', /^put x /),
     'etcd acknowledges a write only when a majority has it on disk.': general,
-    'This leader can’t reach a majority, so the request from c1 times out.': (w) => [
+    'Neither this leader nor c1 can reach a majority, so the request from c1 times out.': (w) => [
       !w.during(`deliver from=${w.leader()}`),
       w.during('c1 return unknown', /no response/),
     ],
