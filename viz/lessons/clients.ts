@@ -65,7 +65,7 @@ export const readIndex: Lesson = {
         prompt: 'A client reads x from that follower. What does the read return?',
         choices: [
           'An error, because it has lost its leader',
-          'The value from before the partition',
+          'The value that x had before the partition began',
           'The newest value, after the partition heals',
         ],
         right: 1,
@@ -126,7 +126,7 @@ export const readIndex: Lesson = {
         prompt: 'Can the leader respond immediately?',
         choices: [
           'Yes: a leader always knows the newest commit index',
-          'No: it first confirms that it is still the leader',
+          'No: it first confirms with a majority that it is the leader',
           'No: it first commits an entry for the read in its log',
         ],
         right: 1,
@@ -149,7 +149,7 @@ export const readIndex: Lesson = {
       text: 'The follower is partitioned as before, and a client reads x from it.',
       question: {
         prompt: 'What does the read return this time?',
-        choices: ['The old value, with a warning', 'No value at all', 'The new value, from the leader'],
+        choices: ['The old value, with a warning', 'No value at all, only an error', 'The new value, from the leader'],
         right: 1,
       },
       reveal: itsReturn,
@@ -307,7 +307,7 @@ export const quotaAlarm: Lesson = {
         prompt: 'Will the database ever be full?',
         choices: [
           'No: a new value replaces the old one',
-          'Yes: the old values are kept too',
+          'Yes: the old values are all kept as well',
           'No: old values go when space is short',
         ],
         right: 1,

@@ -240,7 +240,7 @@ export const splitVote: Lesson = {
         prompt: 'Why should it go better this time?',
         choices: [
           'Members that lost once no longer stand',
-          'Each member drew a new random timeout',
+          'Each member drew a new random timeout for this term',
           'A tie goes to the member with the highest id',
         ],
         right: 1,
@@ -364,7 +364,7 @@ export const preVote: Lesson = {
         prompt: 'What happens then?',
         choices: [
           'It goes back to the lower term, and follows the leader',
-          'It responds with its term, and the leader steps down',
+          'It responds with its higher term, and the leader steps down',
           'It becomes leader at once, as its term is the highest',
         ],
         right: 1,
@@ -388,7 +388,7 @@ export const preVote: Lesson = {
         prompt: 'What happens this time?',
         choices: [
           'It wins the election that it was asking for',
-          'It follows, and nothing else changes',
+          'It follows the leader, and nothing else changes',
           'The leader is confirmed in a new election',
         ],
         right: 1,

@@ -482,7 +482,7 @@ const log: Lesson = {
       text: 'Each machine keeps a list of changes: its *log* (the rows). Each change is an *entry*. Now c1 puts x = 1, while c2 asks another machine to put x = 2.',
       question: {
         prompt: 'In which order will the logs have them?',
-        choices: ['Each in the order of arrival', 'All in the leader’s order', 'Only the first one is kept'],
+        choices: ['Each in the order of arrival', 'All in the same order, the leader’s', 'Only the first one is kept'],
         right: 1,
       },
       reveal: returnedAnd(copied(2, 3)),
@@ -523,7 +523,7 @@ const log: Lesson = {
       text: ({ run, at }) => t`${laneNameAt(run, at)} starts again. The other follower is still dead.`,
       question: {
         prompt: 'What happens to the dashed entry?',
-        choices: ['The leader throws it away', 'It becomes committed', 'It waits for all three'],
+        choices: ['The leader throws it away', 'It is committed after all', 'It waits for all three'],
         right: 1,
       },
       reveal: (run, at) => Math.max(event('return')(run, at), copied(3, 2)(run, at)),

@@ -86,7 +86,7 @@ export const replication: Lesson = {
       question: {
         prompt: 'What does the leader know now?',
         choices: [
-          'The entry is committed: two of three have it',
+          'The entry is committed, because two of three have it',
           'Nothing yet: both followers must have the entry',
           'Nothing yet: the follower must apply it first',
         ],
@@ -113,7 +113,7 @@ export const replication: Lesson = {
       question: {
         prompt: 'How do they learn it?',
         choices: [
-          'The leader’s next message has its commit index',
+          'The leader’s next message carries its own commit index',
           'They ask each other, and count who has that index',
           'They advance the commit index after their fsync',
         ],
@@ -384,7 +384,7 @@ export const figure8: Lesson = {
         prompt: 'Are those entries committed?',
         choices: [
           'Yes: the leader has appended them',
-          'No: that takes three members',
+          'No: that takes three of five members',
           'Yes, once both have synced them',
         ],
         right: 1,
@@ -442,7 +442,7 @@ export const figure8: Lesson = {
         prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
         choices: [
           'Yes: an entry on a majority can never be lost',
-          'No: another leader could still overwrite it',
+          'No: another leader could still overwrite it later on',
           'Yes, provided that no member has rejected it',
         ],
         right: 1,
@@ -469,7 +469,7 @@ export const figure8: Lesson = {
         prompt: 'What happens to the committed entry?',
         choices: [
           'It stays, because a majority has it',
-          'It is overwritten by another one',
+          'It is overwritten by an entry of term 5',
           'The new leader copies it from a voter',
         ],
         right: 1,

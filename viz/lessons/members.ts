@@ -69,7 +69,7 @@ export const snapshotInstall: Lesson = {
         prompt: 'What is a snapshot for?',
         choices: [
           'To undo entries that turn out to be wrong',
-          'To let the member discard old entries',
+          'To let the member discard most of its old entries',
           'To serve reads without asking the leader',
         ],
         right: 1,
@@ -118,7 +118,7 @@ export const snapshotInstall: Lesson = {
         prompt: 'What happens to them?',
         choices: [
           'The keys that it lacks are merged into them',
-          'Both are replaced by the snapshot',
+          'Both are replaced by the snapshot’s contents',
           'Its log is kept, and replayed on the snapshot',
         ],
         right: 1,
@@ -192,7 +192,7 @@ export const membershipChange: Lesson = {
         t`The cluster has three members, and n${memberOf(run, 'addLearner')} is about to join. It is added as a *learner*: it receives the log, but has no vote.`,
       question: {
         prompt: 'Its log is empty. How many members now make a majority?',
-        choices: ['Two of three, as before', 'Three of four, from now on', 'Three, once it has the log'],
+        choices: ['Two of three, just as before', 'Three of four, from now on', 'Three, once it has the log'],
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),

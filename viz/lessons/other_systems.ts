@@ -98,7 +98,7 @@ const sameFault: Lesson = {
       question: {
         prompt: 'Does c2 find it?',
         choices: [
-          'No: the old primary discards its data',
+          'No: the old primary discards all of its data',
           'Yes: the two primaries merge their data',
           'Yes: an acknowledged write always wins',
         ],
@@ -224,7 +224,7 @@ const manyGroups: Lesson = {
         choices: [
           'The leader of the first range leads them all',
           'c1 appoints one, as it manages placement',
-          'It holds an election of its own',
+          'Its replicas hold an election of their own',
         ],
         right: 2,
       },
