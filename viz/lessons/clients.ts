@@ -149,7 +149,11 @@ export const readIndex: Lesson = {
       text: 'The follower is partitioned as before, and a client reads x from it.',
       question: {
         prompt: 'What does the read return this time?',
-        choices: ['The old value, with a warning', 'No value at all, only an error', 'The new value, from the leader'],
+        choices: [
+          'The old value, with a warning',
+          'No value at all, only an error',
+          'The new value, from the leader',
+        ],
         right: 1,
       },
       reveal: itsReturn,

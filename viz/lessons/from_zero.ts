@@ -482,7 +482,11 @@ const log: Lesson = {
       text: 'Each machine keeps a list of changes: its *log* (the rows). Each change is an *entry*. Now c1 puts x = 1, while c2 asks another machine to put x = 2.',
       question: {
         prompt: 'In which order will the logs have them?',
-        choices: ['Each in the order of arrival', 'All in the same order, the leader’s', 'Only the first one is kept'],
+        choices: [
+          'Each in the order of arrival',
+          'All in the same order, the leader’s',
+          'Only the first one is kept',
+        ],
         right: 1,
       },
       reveal: returnedAnd(copied(2, 3)),

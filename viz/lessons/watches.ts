@@ -71,7 +71,11 @@ export const watchResume: Lesson = {
         t`The watch stream of c2 is served by ${laneNameAt(run, at)}. Now the process of ${laneNameAt(run, at)} is killed. Its machine keeps running.`,
       question: {
         prompt: 'What does c2 notice?',
-        choices: ['Nothing, until a timeout', 'Its connection closes right away', 'The leader takes over the stream'],
+        choices: [
+          'Nothing, until a timeout',
+          'Its connection closes right away',
+          'The leader takes over the stream',
+        ],
         right: 1,
       },
       reveal: begins,
