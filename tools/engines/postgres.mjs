@@ -34,7 +34,9 @@ export const postgres = {
     });
     const initdb = await link(compiler, 'initdb', {
       inputs: [
-        '--whole-archive', join(clients, 'initdb.a'), '--no-whole-archive',
+        '--whole-archive',
+        join(clients, 'initdb.a'),
+        '--no-whole-archive',
         ...shared(''),
         join(clients, 'libpq.a'),
       ],

@@ -10,8 +10,16 @@ import { stage } from './stage.mjs';
 
 /** The extensions in contrib that `CREATE EXTENSION` finds. */
 export const extensions = [
-  'btree_gin', 'btree_gist', 'citext', 'fuzzystrmatch', 'hstore', 'ltree', 'pg_trgm', 'pgcrypto',
-  'unaccent', 'uuid-ossp',
+  'btree_gin',
+  'btree_gist',
+  'citext',
+  'fuzzystrmatch',
+  'hstore',
+  'ltree',
+  'pg_trgm',
+  'pgcrypto',
+  'unaccent',
+  'uuid-ossp',
 ];
 
 const entryPoints = ['Pg_magic_func', '_PG_init', '_PG_output_plugin_init'];
@@ -116,8 +124,11 @@ const libpqCommon = [
 const libpqOmitted = /openssl|gssapi|win32|secure-common|legacy/;
 
 const initdbFiles = [
-  'src/bin/initdb/initdb.c', 'src/bin/initdb/findtimezone.c', 'src/timezone/localtime.c',
-  'src/fe_utils/option_utils.c', 'src/fe_utils/string_utils.c',
+  'src/bin/initdb/initdb.c',
+  'src/bin/initdb/findtimezone.c',
+  'src/timezone/localtime.c',
+  'src/fe_utils/option_utils.c',
+  'src/fe_utils/string_utils.c',
 ];
 
 /** Returns a directory with `libpq.a`, which a replica uses to connect to its primary, and `initdb.a`. */

@@ -11,14 +11,15 @@ export const prefix = '/usr/local/pgsql';
 const absent = {
   header: ['execinfo_h', 'ifaddrs_h', 'sys_epoll_h', 'sys_personality_h', 'sys_prctl_h', 'sys_signalfd_h'],
   func: [
-    
-      'backtrace_symbols',
-      'copy_file_range',
-      'getauxval',
-      'getifaddrs',
-      'posix_fadvise',
-      'posix_fallocate',
-    'ppoll', 'sync_file_range', 'syncfs',
+    'backtrace_symbols',
+    'copy_file_range',
+    'getauxval',
+    'getifaddrs',
+    'posix_fadvise',
+    'posix_fallocate',
+    'ppoll',
+    'sync_file_range',
+    'syncfs',
   ],
 };
 
