@@ -12,7 +12,7 @@ import {
   specOfLink,
   unpack,
   whyNotRunnable,
-} from '../../viz/live/run_link.ts';
+} from '../../viz/model/run_link.ts';
 import { specOf } from '../../viz/model/run_source.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import { applyLink, linkTo, runOfLink } from '../../viz/page/link.ts';

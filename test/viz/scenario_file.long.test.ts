@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
-import { pack } from '../../viz/live/run_link.ts';
+import { pack } from '../../viz/model/run_link.ts';
 import { registerLoads } from '../../viz/live/scenario_file.ts';
 import { known, savedRun } from './scenario_file.ts';
 

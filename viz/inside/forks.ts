@@ -5,7 +5,8 @@
 import type { FaultAction, ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
-import type { MemberRecording, MemberStep, RecordRequest } from '../model/member_recording.ts';
+import type { MemberRecording, MemberStep } from '../model/member_recording.ts';
+import type { RecordRequest } from '../model/worker_protocol.ts';
 
 /** What a power loss does to unsynced writes. */
 export type PowerLossMode = Extract<FaultAction, { kind: 'crash' }>['mode'];

@@ -6,10 +6,10 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { MessageError } from '../../sim/base/message.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
-import type { MemberStep, RecordRequest } from '../model/member_recording.ts';
+import type { MemberStep } from '../model/member_recording.ts';
 import { callWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
-import { present } from '../panels/stage.ts';
+import type { RecordRequest } from '../model/worker_protocol.ts';
 import { captionOf, type PartName } from './captions.ts';
 import { type PowerLossMode, type RecordedMember, withPowerLoss, withRequest } from './forks.ts';
 import { MemberPicture, prefersReducedMotion } from './picture.ts';
@@ -77,7 +77,8 @@ export class MemberView {
   private isPlaying = false;
 
   /** In a lesson, the view has no request buttons, and leaves the explanations to the lesson's text. */
-  constructor(isInLesson: boolean) {
+  constructor(lesson?: { readonly present: () => void }) {
+    const isInLesson = lesson !== undefined;
     this.isInLesson = isInLesson;
     const bar = h(
       'div',
@@ -91,7 +92,7 @@ export class MemberView {
       isInLesson ? null : this.mode,
       this.cut,
       isInLesson
-        ? button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present')
+        ? button(t`Present`, t`Present: large type, full screen`, lesson.present, 'plain ring-present')
         : null,
     );
     this.element = h(

@@ -1,7 +1,7 @@
 /** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { insideView } from '../inside/lesson_view.ts';
+import { insideView } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import {

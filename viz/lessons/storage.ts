@@ -1,5 +1,5 @@
 /** The lessons on storage. They play inside one member (viz/inside) instead of on the stage. */
-import { insideView } from '../inside/lesson_view.ts';
+import { insideView } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {

@@ -213,7 +213,7 @@ export class RunControls {
     const inside = (): void => {
       live.pause();
       this.status.attempt(t`opening`, async () => {
-        const { openMemberDialog } = await import('../inside/member_page.ts');
+        const { openMemberDialog } = await import('../inside/member_dialog.ts');
         await openMemberDialog(live.model, 0, live.nowNs);
       });
     };

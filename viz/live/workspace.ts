@@ -17,7 +17,7 @@ import { t } from '../model/text.ts';
 import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
-import { linkMismatch, runParams, whyNotRunnable } from './run_link.ts';
+import { linkMismatch, runParams, whyNotRunnable } from '../model/run_link.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
 /** A finished run and the bytes of its trace file. */

@@ -4,18 +4,6 @@
  * Lists hold only their newest items, so that a recording of a large store stays small.
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import type { RunSpec } from './worker_protocol.ts';
-
-/** Request: replay the run, and record a member from `fromNs` until `toNs` or for about `stepsMax` steps. */
-export interface RecordRequest {
-  readonly type: 'record';
-  readonly spec: RunSpec;
-  /** The member's number, or 0 for the member that is the leader at `fromNs`. */
-  readonly member: number;
-  readonly fromNs: number;
-  readonly toNs: number;
-  readonly stepsMax: number;
-}
 
 /** Response to a `RecordRequest`. */
 export interface MemberRecording {

@@ -4,7 +4,7 @@ import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import type { MemberRecording, RecordRequest } from './member_recording.ts';
+import type { MemberRecording } from './member_recording.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
@@ -224,6 +224,17 @@ export interface InspectRequest {
   /** The number of the member to inspect, counted from 1. */
   readonly member: number;
   readonly atNs: number;
+}
+
+/** Request: replay the run, and record a member from `fromNs` until `toNs` or for about `stepsMax` steps. */
+export interface RecordRequest {
+  readonly type: 'record';
+  readonly spec: RunSpec;
+  /** The member's number, or 0 for the member that is the leader at `fromNs`. */
+  readonly member: number;
+  readonly fromNs: number;
+  readonly toNs: number;
+  readonly stepsMax: number;
 }
 
 /** Response: a member's internal state in the replayed run. */

@@ -4,7 +4,7 @@ import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { liveStart } from '../live/live_start.ts';
-import { specOfLink } from '../live/run_link.ts';
+import { specOfLink } from '../model/run_link.ts';
 import { Workspace } from '../live/workspace.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';

@@ -1,8 +1,8 @@
 /** Opens the pages other than a run, and attaches a lesson, a challenge or a bug's description to a run. */
 import { challengeAddress, challenges } from '../challenges/challenges.ts';
-import { attachChallenge, challengesPage } from '../challenges/panel.ts';
+import { attachChallenge, challengesPage } from './challenge_pages.ts';
 import { download, h } from '../drawing/dom.ts';
-import { memberPage } from '../inside/member_page.ts';
+import { memberPage } from './member_page.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
 import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';

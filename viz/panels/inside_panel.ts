@@ -62,7 +62,7 @@ export class InsidePanel {
   private stepper(): HTMLElement {
     const open = async (): Promise<void> => {
       const { model, selected } = this.session;
-      const { openMemberDialog } = await import('../inside/member_page.ts');
+      const { openMemberDialog } = await import('../inside/member_dialog.ts');
       const lane = model.info.lanes.find(({ id }) => id === model.trace.lanes[selected]);
       const member = lane !== undefined && isEtcdMember(lane) ? lane.id : 0;
       await openMemberDialog(model, member, Math.max(0, (model.trace.timesNs[selected] ?? 0) - 1));

@@ -32,11 +32,11 @@ import type {
   MemberRecording,
   MemberStep,
   MemoryView,
-  RecordRequest,
   RequestView,
   WalView,
 } from '../model/member_recording.ts';
 import { prefixHash } from '../model/trace.ts';
+import type { RecordRequest } from '../model/worker_protocol.ts';
 import { changesBetween } from './member_changes.ts';
 import {
   clipped,

@@ -2,7 +2,7 @@
  * The statements of the lessons on storage (see statement_checks.ts). Most are checked against the recording of
  * the member, which is also what the learner sees.
  */
-import { lessonRecording } from '../../../viz/inside/lesson_view.ts';
+import { lessonRecording } from '../../../viz/lessons/inside_view.ts';
 import type { ChangeKind, MemberStep } from '../../../viz/model/member_recording.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 import { recordMember } from '../../../viz/worker/record_member.ts';

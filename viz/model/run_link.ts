@@ -8,10 +8,10 @@ import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { parseUntrustedJson } from '../../sim/trace/untrusted_input.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
 import { loadSchema } from '../../sim/trace/run_info_schema.ts';
-import { inflated } from '../model/load_protocol.ts';
-import { knobsParam, linkParams, liveOptions } from '../model/run_source.ts';
-import { t } from '../model/text.ts';
-import type { RunSpec } from '../model/worker_protocol.ts';
+import { inflated } from './load_protocol.ts';
+import { knobsParam, linkParams, liveOptions } from './run_source.ts';
+import { t } from './text.ts';
+import type { RunSpec } from './worker_protocol.ts';
 
 /** The version of the link format. */
 const linkVersion = '1';

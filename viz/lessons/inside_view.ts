@@ -1,12 +1,14 @@
 /** Lets a lesson play its steps inside a member instead of on the stage. */
-import type { LessonView, Scene } from '../lessons/lesson.ts';
-import type { ChangeKind, MemberStep, RecordRequest } from '../model/member_recording.ts';
+import type { LessonView, Scene } from './lesson.ts';
+import type { ChangeKind, MemberStep } from '../model/member_recording.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { specOf } from '../model/run_source.ts';
-import type { PartName } from './captions.ts';
-import type { RecordedMember } from './forks.ts';
-import { MemberView, record } from './member_view.ts';
-import { prefersReducedMotion } from './picture.ts';
+import type { RecordRequest } from '../model/worker_protocol.ts';
+import { present } from '../panels/stage.ts';
+import type { PartName } from '../inside/captions.ts';
+import type { RecordedMember } from '../inside/forks.ts';
+import { MemberView, record } from '../inside/member_view.ts';
+import { prefersReducedMotion } from '../inside/picture.ts';
 
 /**
  * Where the view rests for a step's question, and for its answer. Each is the member's first step of that kind
@@ -62,7 +64,7 @@ const recordings = new WeakMap<RunModel, Promise<RecordedMember>>();
 /** Returns the `view` of a lesson that follows this plan. */
 export function insideView(plan: InsidePlan): (scenes: readonly Scene[]) => LessonView {
   return (scenes) => {
-    const view = new MemberView(true);
+    const view = new MemberView({ present });
     /** The step at which the last call of `play` was to rest, or -1. */
     let rested = -1;
     let calls = 0;

@@ -4,12 +4,12 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
-import { runParams } from '../live/run_link.ts';
+import { runParams } from '../model/run_link.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import { runLive, specOf } from '../model/run_source.ts';
 import { reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
-import { languageSwitch, logo } from '../page/header.ts';
+import { languageSwitch, logo } from './header.ts';
 import {
   type Challenge,
   challenges,
@@ -17,7 +17,7 @@ import {
   countedFaults,
   type Score,
   scoreOf,
-} from './challenges.ts';
+} from '../challenges/challenges.ts';
 import '../style/challenges.css';
 
 /** How long a check leaves the player's faults in place, so that timeouts and leases can run out. */
