@@ -54,6 +54,8 @@ export class TestBrowser {
         '--disable-background-networking',
         '--disable-component-update',
         '--disable-sync',
+        // A name that is not loopback, as under `detcd view --host`.
+        '--host-resolver-rules=MAP classroom.test 127.0.0.1',
       ],
     });
     return new TestBrowser(context, profile);

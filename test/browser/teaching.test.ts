@@ -83,7 +83,16 @@ describePage('teaching features', (stage) => {
     await page.getByRole('button', { name: 'Copy the link' }).click();
     await page.getByText('\u2713 Copied').waitFor();
     const link = await page.evaluate<string>('navigator.clipboard.readText()');
-    const code = generate(link);
+    // A phone could not open a loopback address, so there is advice instead of a QR code.
+    expect(await page.locator('.share-links').innerText()).toContain('detcd view --host');
+    expect(await page.locator('.share-links svg').count()).toBe(0);
+    const frame = await page.getByRole('textbox', { name: /^Frame/ }).inputValue();
+    expect(frame.replaceAll('&amp;', '&')).toContain(`src="${link}&embed"`);
+    await page.goto(link.replace('127.0.0.1', 'classroom.test'));
+    await page.getByRole('button', { name: /^Share/ }).click();
+    const shared = await page.getByRole('textbox', { name: 'Link', exact: true }).inputValue();
+    expect(shared).toContain('//classroom.test:');
+    const code = generate(shared);
     const path = (await page.locator('.share-links path').getAttribute('d')) ?? '';
     const squares = Array.from(
       { length: code.size ** 2 },
@@ -91,8 +100,6 @@ describePage('teaching features', (stage) => {
     );
     expect(squares.filter(([x, y]) => code.get(x, y) !== path.includes(`M${x} ${y}h`))).toEqual([]);
     expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
-    const frame = await page.getByRole('textbox', { name: /^Frame/ }).inputValue();
-    expect(frame.replaceAll('&amp;', '&')).toContain(`src="${link}&embed"`);
     await page.goto('about:blank');
     await page.goto(`${link}&embed`);
     await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
@@ -159,11 +166,11 @@ describePage('teaching features', (stage) => {
     async () => {
       const link = 'scenario=lesson-leaders-die&seed=1&durationMs=7000&stage&t=0';
       const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
+      page.setDefaultTimeout(500_000);
       await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
       await page.getByRole('button', { name: /^Share/ }).click();
       await page.getByRole('spinbutton', { name: /from second/ }).fill('2.1');
       await page.getByRole('spinbutton', { name: /to second/ }).fill('4.6');
-      page.setDefaultTimeout(500_000);
       writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
       await page.close();
     },

@@ -58,7 +58,7 @@ const sameFault: Lesson = {
       },
       reveal: noted(/^c1 stored/),
       answer:
-        'etcd acknowledges a write only when a majority has it on disk. This leader can’t reach a majority, so the request from c1 times out.',
+        'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out.',
       assert: {
         claim: 'The write from c1 was not acknowledged.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored false',
@@ -98,7 +98,7 @@ const sameFault: Lesson = {
       question: {
         prompt: 'Does c2 find it?',
         choices: [
-          'No: the old primary discards its data',
+          'No: the old primary discards all of its data',
           'Yes: the two primaries merge their data',
           'Yes: an acknowledged write always wins',
         ],
@@ -224,7 +224,7 @@ const manyGroups: Lesson = {
         choices: [
           'The leader of the first range leads them all',
           'c1 appoints one, as it manages placement',
-          'It holds an election of its own',
+          'Its replicas hold an election of their own',
         ],
         right: 2,
       },

@@ -167,6 +167,8 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   if (role === 'leader') return t`${name} is chosen to decide`;
   if (kind === Kind.crash) return t`${name} breaks down`;
   if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
+  if (kind === Kind.pause) return t`${name} is paused`;
+  if (kind === Kind.resume) return t`${name} resumes`;
   const call = kind === Kind.invoke ? operations.byId(trace.arg(event, 0)) : undefined;
   return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
 }
