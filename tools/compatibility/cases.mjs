@@ -9,6 +9,7 @@
  *     request    the path and options of the request (default: GET /)
  *     verify     returns whether the package also had its side effect, given the run's final state
  */
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { etcd, httpStub, node, postgres, redis } from 'detcd';
 
@@ -54,6 +55,18 @@ const fullStack = (packages, directory, build, server) => ({
   env: production,
 });
 
+const betterSqlite3 = (name) => ({
+  packages: [name],
+  does: 'its API, compared with the output of the native add-on',
+  program: 'better_sqlite3.cjs',
+  env: { PACKAGE: name },
+  verify: ({ logs }) =>
+    logs()
+      .filter(({ machine }) => machine === 'app')
+      .map(({ text }) => `${text}\n`)
+      .join('') === readFileSync(new URL('programs/better_sqlite3.txt', import.meta.url), 'utf8'),
+});
+
 /** The cases, by the heading of their table. */
 export const groups = {
   'Server frameworks': [
@@ -93,8 +106,18 @@ export const groups = {
       program: 's3.mjs',
       machines: api,
     },
-    { packages: ['ioredis'], does: 'SET and GET', program: 'ioredis.cjs', machines: redisServer },
-    { packages: ['redis'], does: 'SET and GET', program: 'redis.mjs', machines: redisServer },
+    {
+      packages: ['ioredis'],
+      does: 'a Lua script, through Sentinel',
+      program: 'ioredis.cjs',
+      machines: () => ({ redis: redis({ replicas: 2, sentinels: 3 }) }),
+    },
+    {
+      packages: ['redis'],
+      does: 'a transaction and a subscription',
+      program: 'redis.mjs',
+      machines: redisServer,
+    },
     { packages: ['bullmq'], does: 'adds and processes a job', program: 'bullmq.cjs', machines: redisServer },
     {
       packages: ['etcd3'],
@@ -155,4 +178,5 @@ export const groups = {
     { packages: ['prom-client'], does: 'serves the default metrics', program: 'prom_client.cjs' },
     { packages: ['hot-shots'], does: 'sends a StatsD datagram', program: 'hot_shots.cjs' },
   ],
+  SQLite: [betterSqlite3('better-sqlite3'), betterSqlite3('better-sqlite3-12')],
 };
