@@ -24,6 +24,8 @@ export interface ConnectionAttempt {
   readonly caller: number;
   /** The host, as the program wrote it. */
   readonly name: string;
+  /** What else the program may have written, if its runtime sees only the address. */
+  readonly aliases?: readonly string[];
   /** Null if only the name was looked up. */
   readonly port: SocketAddress['port'] | null;
   /** The machines that have this name. */
@@ -70,10 +72,11 @@ export class Supervision {
         { functions: this.functions },
       ),
     ];
-    for (const [address, { caller, name, port, machines, where }] of this.attempts) {
+    for (const [address, { caller, name, aliases = [], port, machines, where }] of this.attempts) {
       const isExpected =
         name.endsWith('.invalid') ||
-        absent.some((each) => each === address || each === name || each.startsWith(`${address}:`));
+        absent.some((each) => each === address || each === name || each.startsWith(`${address}:`)) ||
+        aliases.some((alias) => absent.includes(alias) || absent.includes(`${alias}:${port}`));
       const wasReachable =
         port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
       if (isExpected || wasReachable || this.blameServer(world.dns.resolve(name), address)) continue;

@@ -641,11 +641,19 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
 }
 
 /**
+ * `removeStalledLines` gives up after this many sets of lines in a row have lost the violation. It then depends on
+ * the timing of the whole run, and trying each of a large program's lines would use up the budget.
+ */
+const lineMissesMax = 24;
+
+/**
  * Restricts each `preempt` fault to as few lines as possible. Fewer stalls shift the rest of the run, which may
- * then miss the bug by chance. So each set of lines gets a second try, in which they stall more often.
+ * then miss the bug by chance. So each set of lines gets a second try, in which they stall more often. The last
+ * fault comes first, because it shifts the least.
  */
 function removeStalledLines(search: Search): void {
-  for (let i = 0; i < search.current.faultSchedule.length && !search.over; i++) {
+  let misses = 0;
+  for (let i = search.current.faultSchedule.length - 1; i >= 0 && !search.over; i--) {
     const fault = search.current.faultSchedule[i];
     if (fault?.kind !== 'preempt') continue;
     const all = fault.lines ?? search.file.info.stalledLines ?? [];
@@ -660,7 +668,11 @@ function removeStalledLines(search: Search): void {
     if (fault.lines === undefined && !keep(all)) continue;
     removeChunks(all, (rests) => {
       const lists = [...rests];
-      const position = lists.findIndex((lines) => lines.length > 0 && keep(lines));
+      const position = lists.findIndex((lines) => {
+        if (lines.length === 0 || misses >= lineMissesMax) return false;
+        misses = keep(lines) ? 0 : misses + 1;
+        return misses === 0;
+      });
       return position < 0 ? null : { position, left: lists[position] as readonly string[] };
     });
   }

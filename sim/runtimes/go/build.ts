@@ -5,10 +5,12 @@
  *     hash   the hash of the module. A seed gives the same run only on the same module
  *
  * A released program is built in an empty module that requires it. A directory is built where it is, and
- * nothing is written there but what Go finds missing in go.work.sum. Equal inputs give an equal module on every
- * computer, so no path of the cache may reach the compiler's output.
+ * nothing is written there. Equal inputs give an equal module on every computer, so no path of the cache may
+ * reach the compiler's output.
  */
 import {
+  accessSync,
+  constants,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -20,7 +22,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/process.ts';
@@ -29,6 +31,7 @@ import { withLock } from './lock.ts';
 import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';
 import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
 import { wasm, type WasmModule } from './wasm.ts';
+import { copyWorkspace, findWorkspace } from './workspace.ts';
 
 /** A program that is ready to run. */
 export interface GoBuild {
@@ -42,6 +45,8 @@ export interface GoBuild {
   readonly bytes: number;
   /** The top directories of the standard library, such as `net`. They tell its files from the program's. */
   readonly standardFolders: ReadonlySet<string>;
+  /** The packages of a local program and its dependencies. A module may be called `database` or `log` too. */
+  readonly ownPackages: ReadonlySet<string>;
 }
 
 /** Where the compiler runs, and what it builds there. */
@@ -49,7 +54,14 @@ interface Target {
   readonly directory: string;
   readonly package: string;
   readonly env: NodeJS.ProcessEnv;
+  /** The user's go.work, or null. */
+  readonly workspace: string | null;
+  /** The result of `copyWorkspace`. */
+  readonly workspaceCopy: string | null;
 }
+
+/** A target with its main package, last, and all that it imports. */
+type ListedTarget = Target & { readonly packages: readonly GoPackage[] };
 
 /** Increase it when a change in this file changes the module. */
 const recipeVersion = 1;
@@ -79,10 +91,12 @@ export function buildGo(program: string): GoBuild {
 }
 
 function load(program: string): GoBuild {
-  const scratch = mkdtempSync(join(tmpdir(), 'detcd-go-'));
+  const scratch = mkdtempSync(resolve(tmpdir(), 'detcd-go-'));
   try {
     const toolchain = findToolchain();
-    const bytes = readFileSync(findOrCompile(program, toolchain, scratch));
+    const overlay = standardOverlay(toolchain);
+    const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
+    const bytes = readFileSync(findOrCompile(program, local, overlay, toolchain, scratch));
     setFlagsFromString(`--wasm-tiering-budget=${tieringBudget}`);
     return {
       program,
@@ -90,6 +104,7 @@ function load(program: string): GoBuild {
       module: new wasm.Module(bytes),
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
+      ownPackages: new Set(local?.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath))),
     };
   } catch (error) {
     if (!(error instanceof GoCommandError)) throw error;
@@ -100,37 +115,62 @@ function load(program: string): GoBuild {
 }
 
 /** Returns the path of the module. */
-function findOrCompile(program: string, toolchain: Toolchain, scratch: string): string {
-  const overlay = standardOverlay(toolchain);
-  const local = isReleased(program) ? null : { directory: program, package: '.', env: {} };
-  const packages = local && listPackages(program, local);
-  const sources = packages?.map((each) => fingerprint(each, toolchain)) ?? program;
+function findOrCompile(
+  program: string,
+  local: ListedTarget | null,
+  overlay: Overlay,
+  toolchain: Toolchain,
+  scratch: string,
+): string {
+  const sources = local?.packages.map((each) => fingerprint(each, toolchain)) ?? program;
   const recipe = [recipeVersion, toolchain.version, [...overlay.values()], dependencyFiles()];
   const settings = runGo(['env', 'GOFLAGS', 'GOEXPERIMENT'], scratch);
-  const folder = join(cacheFolder ?? scratch, 'go');
-  const file = join(folder, `${contentHash(JSON.stringify([recipe, settings, sources]))}.wasm`);
-  if (existsSync(file)) return file;
-  mkdirSync(folder, { recursive: true });
-  withLock(`${file}.lock`, () => {
+  const folder = resolve(cacheFolder ?? scratch, 'go');
+  const cached = join(folder, `${contentHash(JSON.stringify([recipe, settings, sources]))}.wasm`);
+  if (existsSync(cached)) return cached;
+  const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
+  const file = makeWritableFolder(folder) ? cached : join(scratch, 'module.wasm');
+  if (file !== cached) step(`cannot write to ${folder}: set DETCD_CACHE_DIR to keep the build`);
+  const compile = (): void => {
     if (existsSync(file)) return;
-    const step = (text: string): void => void writeSync(2, `detcd: ${text}\n`);
     if (local === null) step(`downloading ${program}`);
-    const target = local ?? createRequiringModule(program, scratch);
-    const all = packages ?? listPackages(program, target);
-    step(`compiling ${program} with ${toolchain.version} (${all.length} packages; the result is cached)`);
+    const target = local ?? withPackages(program, createRequiringModule(program, scratch));
+    const { packages } = target;
+    const caching = file === cached && cacheFolder !== null ? '; the result is cached' : '';
+    step(`compiling ${program} with ${toolchain.version} (${packages.length} packages${caching})`);
     const startNs = process.hrtime.bigint();
-    const overlayFile = writeOverlay(target, all, overlay, toolchain, scratch);
-    const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', `${file}.part`, target.package];
+    const overlayFile = writeOverlay(target, overlay, toolchain, scratch);
+    // Containers that share the cache cannot see that another's lock is alive, and may build at the same time.
+    const part = `${file}.${basename(scratch)}`;
+    const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', part, target.package];
     try {
       runGo(args, target.directory, target.env);
     } catch (error) {
-      if (error instanceof GoCommandError) blameCgo(program, all, error.message);
+      if (error instanceof GoCommandError) blameCgo(program, packages, error.message);
       throw error;
     }
-    renameSync(`${file}.part`, file);
+    renameSync(part, file);
     step(`compiled ${program} in ${(process.hrtime.bigint() - startNs) / 1_000_000_000n} s`);
-  });
+  };
+  withLock(`${file}.lock`, compile, (pid) => step(`waiting for process ${pid}, which compiles ${program}`));
   return file;
+}
+
+/** Returns false if the directory cannot be created or is read-only. */
+function makeWritableFolder(folder: string): boolean {
+  try {
+    mkdirSync(folder, { recursive: true });
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function localTarget(directory: string, scratch: string): Target {
+  const workspace = findWorkspace(directory);
+  const workspaceCopy = workspace === null ? null : copyWorkspace(workspace, scratch);
+  return { directory, package: '.', env: {}, workspace, workspaceCopy };
 }
 
 function createRequiringModule(program: string, scratch: string): Target {
@@ -139,22 +179,21 @@ function createRequiringModule(program: string, scratch: string): Target {
   mkdirSync(directory);
   runGo(['mod', 'init', 'detcd'], directory, env);
   runGo(['get', program], directory, env);
-  return { directory, package: program.slice(0, program.indexOf('@')), env };
+  return { directory, package: program.slice(0, program.indexOf('@')), env, workspace: null, workspaceCopy: null };
 }
 
-/** Returns the main package, last, and all that it imports. */
-function listPackages(program: string, target: Target): GoPackage[] {
+function withPackages(program: string, target: Target): ListedTarget {
   const fields = 'ImportPath,Name,Dir,Standard,GoFiles,SFiles,EmbedFiles,IgnoredGoFiles,Module';
   const json = runGo(
     ['list', '-e', '-deps', `-json=${fields}`, target.package],
     target.directory,
-    target.env,
+    { ...target.env, ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }) },
   );
   const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
   const name = packages.at(-1)?.Name;
   if (name !== undefined && name !== 'main')
     throw new UsageError(`${program} is the library \`${name}\`: name the directory of a \`main\` package.`);
-  return packages;
+  return { ...target, packages };
 }
 
 /** Throws UsageError if the build failed in a package that lacks its files that import C. */
@@ -191,16 +230,15 @@ function fingerprint(each: GoPackage, { moduleCache }: Toolchain): unknown {
  * directory that exists only in the overlay, and the `replace` directive exists only there too.
  */
 function writeOverlay(
-  { directory, env }: Target,
-  packages: readonly GoPackage[],
+  { directory, env, workspace, workspaceCopy, packages }: ListedTarget,
   standard: Overlay,
   { moduleCache }: Toolchain,
   scratch: string,
 ): string {
-  const [workspace = '', mainModule = ''] = runGo(['env', 'GOWORK', 'GOMOD'], directory, env).split(/\r?\n/);
-  const manifest = workspace === '' || workspace === 'off' ? mainModule : workspace;
+  const manifest = workspace ?? runGo(['env', 'GOMOD'], directory, env).trim();
   const contents = new Map(standard);
   const paths = new Map<string, string>();
+  if (workspaceCopy !== null) paths.set(`${manifest}.sum`, `${workspaceCopy}.sum`);
   const replacements = new Set<string>();
   for (const each of packages.filter(({ Standard }) => Standard !== true)) {
     const { Path = '', Dir = '', GoMod = '' } = each.Module ?? {};

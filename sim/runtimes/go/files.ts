@@ -5,6 +5,7 @@
 import { FileError } from '../../world/disk/inodes.ts';
 import type { FileStatus, OpenOptions } from '../../world/disk/filesystem.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
+import { StandardStream } from './output.ts';
 import { Mapping, type SharedFile, sharedFileOf, type Window, windowBytesMax } from './shared_files.ts';
 import { Errno, type Imports, wasmPageBytes } from './wasm.ts';
 
@@ -21,6 +22,8 @@ const mapAnonymous = 0x20;
 /** The only preopened directory is the root, after the standard streams. */
 const rootDescriptor = 3;
 const umask = 0o022;
+/** By descriptor. On Linux they are links to the process's own streams. */
+const streamPaths = ['/dev/stdin', '/dev/stdout', '/dev/stderr'];
 const direntBytes = 24;
 const zeros = Buffer.alloc(65_536);
 
@@ -254,12 +257,10 @@ function nameCalls(files: Files): Imports {
         noFollow: lookup !== followsSymlinks,
         mode: files.takeMode(),
       };
-      const file = new OpenFile(
-        kernel,
-        files.pathOf(directory, at, length),
-        options,
-        (flags & Flag.sync) !== 0,
-      );
+      const path = files.pathOf(directory, at, length);
+      const stream = kernel.descriptors.get(streamPaths.indexOf(path));
+      const file =
+        stream instanceof StandardStream ? stream : new OpenFile(kernel, path, options, (flags & Flag.sync) !== 0);
       return memory.setUint32(resultAt, kernel.descriptors.add(file));
     },
     path_create_directory: onPath((path) => host.files.mkdir(path, files.takeMode())),

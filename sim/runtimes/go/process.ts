@@ -24,6 +24,8 @@ export interface GoStart {
   readonly env: Readonly<Record<string, string>>;
   /** See `GoRuntimeOptions.optionalFeatures`. */
   readonly optionalFeatures: readonly string[];
+  /** See `GoRuntimeOptions.blockedIps`. */
+  readonly blockedIps: readonly string[];
   readonly onAttempt: (attempt: ConnectionAttempt) => void;
   /** Called just before the process exits by itself. */
   onExit(code: number, crash: GoCrash | null): void;
@@ -33,8 +35,8 @@ export interface GoStart {
 const Disposition = { default: 0, notify: 1, ignore: 2 } as const;
 const sigkill = 9;
 const sigterm = 15;
-/** SIGCHLD, SIGCONT, SIGURG and SIGWINCH do nothing by default, and 0 only tests for the process (kill(2)). */
-const harmlessSignals = [0, 16, 17, 22, 27];
+/** SIGHUP to SIGKILL, SIGSEGV, SIGTERM and SIGSYS. Go catches the others, to no effect (see package os/signal). */
+const fatalSignals = [1, 2, 3, 4, 5, 6, 7, 8, sigkill, 11, sigterm, 30];
 const sysMadvise = 28;
 const nonBlockingFlag = 4;
 /** The exit code of a Go program that panics. */
@@ -71,7 +73,7 @@ export class GoProcess implements Process, Kernel {
       ...this.processCalls(),
       ...this.descriptorCalls(),
       ...fileCalls(this),
-      ...socketCalls(this, start.onAttempt),
+      ...socketCalls(this, start.blockedIps, start.onAttempt),
     };
     const imports: Record<string, Imports> = {};
     for (const { module, name } of wasm.Module.imports(build.module))
@@ -134,10 +136,21 @@ export class GoProcess implements Process, Kernel {
       withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), this.resume);
     } catch (error) {
       this.host.checkRunning();
-      // Linux would send SIGSEGV. A RangeError is an overflow of V8's own stack.
+      // Linux would send SIGSEGV. A RangeError is a bad address in a system call, or an overflow of V8's stack.
       if (!(error instanceof wasm.RuntimeError || error instanceof RangeError)) throw error;
       const site = this.siteInTrace(error.stack ?? '');
       const location = site && { location: { file: site.file, line: site.line } };
+      if (error.message.includes('call stack size')) {
+        const { world, name: machine } = this.host;
+        const message = msg(
+          'go/too-deep',
+          "{machine} nests more calls than V8's stack holds, which is far less than Go's: end the recursion earlier, or use a loop",
+          { machine },
+        );
+        world.report(fullySimulated, message, { ...location });
+        this.host.exit(crashCode);
+        this.host.checkRunning();
+      }
       this.exit(crashCode, { text: `fatal error: ${error.message}`, stack: [], ...location });
     }
   }
@@ -156,7 +169,8 @@ export class GoProcess implements Process, Kernel {
   }
 
   private log(line: string): void {
-    if (line.startsWith('fatal error: ')) this.fatalError = line;
+    // Go indents the further lines of a message. An earlier `fatal error` was the program's own log line.
+    if (!line.startsWith('\t')) this.fatalError = line.startsWith('fatal error: ') ? line : null;
     this.crashReport?.push(line);
     if (line !== '') this.host.log(line, { level: this.crashReport === null ? levelOf(line) : 'error' });
   }
@@ -173,7 +187,7 @@ export class GoProcess implements Process, Kernel {
     if (disposition === Disposition.notify) {
       if (!this.pendingSignals.includes(signal)) this.pendingSignals.push(signal);
       this.host.post(() => this.deliverSignal());
-    } else if (disposition !== Disposition.ignore && !harmlessSignals.includes(signal))
+    } else if (disposition !== Disposition.ignore && fatalSignals.includes(signal))
       this.exit(128 + signal);
   }
 

@@ -29,6 +29,8 @@ export interface GoRuntimeOptions {
   readonly mayFail?: boolean;
   /** The unsupported features that the program works without. They fail with ENOSYS, but are not reported. */
   readonly optionalFeatures?: readonly string[];
+  /** The IP addresses to which connections get no response, as if a firewall dropped them (default: none). */
+  readonly blockedIps?: readonly string[];
   /** Called just before a process exits by itself. `crash` is null unless it panicked. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
@@ -68,6 +70,7 @@ export class GoRuntime implements Runtime {
         ...(typeof env === 'function' ? env(host) : env),
       },
       optionalFeatures: options.optionalFeatures ?? [],
+      blockedIps: options.blockedIps ?? [],
       onAttempt: (attempt) => options.onAttempt?.(attempt),
       onExit(code, crash) {
         // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow.

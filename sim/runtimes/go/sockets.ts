@@ -96,7 +96,7 @@ function formatAddress(address: SocketAddress): string {
 }
 
 /** Creates the calls. `onAttempt` learns of each connection, and of each name that does not exist. */
-export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttempt) => void): Imports {
+export function socketCalls(kernel: Kernel, blockedIps: readonly string[], onAttempt: (attempt: ConnectionAttempt) => void): Imports {
   const { host, memory, descriptors } = kernel;
   const { world } = host;
   const machine = host.machine.number;
@@ -108,6 +108,9 @@ export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttem
       return socket === undefined ? Errno.EBADF : Errno.ENOTSOCK;
     };
   const isOwn = (ip: string): boolean => isLoopback(ip) || isWildcard(ip) || ip === addressOf(machine);
+
+  /** By address: the names that lookups have resolved to it. Go connects by address alone. */
+  const namesByIp = new Map<string, Set<string>>();
 
   function listen(socket: Socket, address: SocketAddress): number {
     const accept = (connection: TcpSocket): void => {
@@ -122,14 +125,20 @@ export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttem
   }
 
   function connectTcp(socket: Socket, from: string, to: string): number {
-    const [local, { ip, port }] = [parseAddress(from), parseAddress(to)];
+    const [local, { ip: given, port }] = [parseAddress(from), parseAddress(to)];
+    // Linux connects a wildcard to the loopback interface. Go tries 0.0.0.0 if `::` fails.
+    const ip = given === '' || given === '0.0.0.0' ? '127.0.0.1' : given === '::' ? '::1' : given;
     if (local.ip !== '' && !isOwn(local.ip)) return Errno.EADDRNOTAVAIL;
     if (local.port !== 0 && host.tcp.isListening(local.port)) return Errno.EADDRINUSE;
     if (ip.includes(':') && !isLoopback(ip)) return Errno.ENETUNREACH;
-    const remote = isLoopback(ip) ? { machine, port, ip } : { machine: world.dns.resolve(ip)[0] ?? 0, port };
+    const target = isLoopback(ip) ? { machine, port, ip } : { machine: world.dns.resolve(ip)[0] ?? 0, port };
+    const remote = blockedIps.includes(given) ? { machine: 0, port } : target;
     socket.attach(host.tcp.connect(remote, local.port === 0 ? {} : { port: local.port }));
     const name = isLoopback(ip) ? 'localhost' : remote.machine === 0 ? ip : world.nameOf(remote.machine);
-    if (!isFormerAddress(ip)) onAttempt({ caller: machine, name, port, machines: [remote.machine] });
+    const aliases = [given, ...(namesByIp.get(ip) ?? [])];
+    // Go tries each address of a name, so it is enough if one machine of a group listens.
+    const machines = [remote.machine, ...aliases.flatMap((each) => world.dns.resolve(each))];
+    if (!isFormerAddress(ip)) onAttempt({ caller: machine, name, aliases, port, machines });
     return Errno.EINPROGRESS;
   }
 
@@ -189,8 +198,11 @@ export function socketCalls(kernel: Kernel, onAttempt: (attempt: ConnectionAttem
       }
       const { result, delayNs } = world.resolver.lookUp(machine, name);
       if (result === 'EAI_NONAME') onAttempt({ caller: machine, name, port: null, machines: [] });
-      // Now, because the goroutine's stack may move while it waits.
-      if (typeof result !== 'string') respond(result);
+      if (typeof result !== 'string') {
+        // Now, because the goroutine's stack may move while it waits.
+        respond(result);
+        for (const ip of result) namesByIp.set(ip, (namesByIp.get(ip) ?? new Set<string>()).add(name));
+      }
       const errno = result === 'EAI_AGAIN' ? Errno.EAGAIN : result === 'EAI_NONAME' ? Errno.ENOENT : 0;
       return kernel.block((finish) => host.post(() => finish(errno), delayNs));
     },

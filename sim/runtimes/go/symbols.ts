@@ -40,7 +40,8 @@ const firstFunction = 0x1000;
 const framesByBuild = new WeakMap<GoBuild, Map<number, Frame>>();
 
 /** Whether a path in a stack trace is in the standard library. */
-export function isStandardFile({ standardFolders }: GoBuild, path: string): boolean {
+export function isStandardFile({ standardFolders, ownPackages }: GoBuild, path: string): boolean {
+  if (ownPackages.has(withoutVersion(path).replace(/\/[^/]*$/, ''))) return false;
   return standardFolders.has(path.slice(0, path.indexOf('/'))) || path.startsWith('<');
 }
 

@@ -45,7 +45,10 @@ export function runGo(args: readonly string[], directory: string, env: NodeJS.Pr
   return stdout;
 }
 
-/** Returns the Go on PATH. Throws UsageError if there is none, or if it is not a supported release. */
+/**
+ * Returns the Go on PATH. Throws UsageError if there is none, or if it is not a supported release, and
+ * GoCommandError if it does not work.
+ */
 export function findToolchain(): Toolchain {
   const [version = '', root = '', moduleCache = ''] = runGo(
     ['env', 'GOVERSION', 'GOROOT', 'GOMODCACHE'],
@@ -63,7 +66,7 @@ export function hasGo(): boolean {
     findToolchain();
     return true;
   } catch (error) {
-    if (error instanceof UsageError) return false;
+    if (error instanceof UsageError || error instanceof GoCommandError) return false;
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 /** Builds programs with the installed Go. One test downloads bbolt from the Go module proxy. */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { buildGo } from '../../../sim/runtimes/go/build.ts';
@@ -17,6 +17,15 @@ describe.runIf(hasGo)('a program that does not build', () => {
     const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.26\n', 'main.go': source });
     expect(() => buildGo(folder)).toThrow(message);
   });
+});
+
+it.runIf(hasGo)('a module that is named like a standard package has its own lines', () => {
+  const folder = folderWith({
+    'go.mod': 'module database\ngo 1.26\n',
+    'main.go': 'package main\nfunc main() { panic("here") }',
+  });
+  const [violation] = simulated({ machines: { app: go(folder) } }).violations;
+  expect(violation?.location).toEqual({ file: 'database/main.go', line: 2 });
 });
 
 const workspace = {
@@ -65,6 +74,29 @@ describe.runIf(hasGo)('a workspace with a replaced module and bbolt', () => {
 
   it('is built without a change to its directory', () => {
     const folder = checkOut(workspace);
+    const before = contentsOf(folder);
+    expect(linesOf(folder)).toEqual(['first 1048576']);
+    expect(contentsOf(folder)).toEqual(before);
+  });
+
+  it('is built without a change if go.work.sum lacks checksums', () => {
+    const folder = checkOut({
+      ...workspace,
+      'go.work': `${workspace['go.work']}replace example.com/names v0.0.0 => ./names\n`,
+      'names/names.go': 'package names\nconst Key = "sums"\n',
+    });
+    renameSync(join(folder, 'server/go.sum'), join(folder, 'go.work.sum'));
+    const sums = readFileSync(join(folder, 'go.work.sum'), 'utf8');
+    writeFileSync(join(folder, 'go.work.sum'), sums.replace(/^golang.org\/x\/sys .*\n/gm, ''));
+    const before = contentsOf(folder);
+    expect(linesOf(folder)).toEqual(['sums 1048576']);
+    expect(contentsOf(folder)).toEqual(before);
+  });
+
+  it.each(['mod', 'work'])('is built from the directory of `go %s vendor`', (command) => {
+    const folder = checkOut(workspace);
+    if (command === 'mod') rmSync(join(folder, 'go.work'));
+    runGo([command, 'vendor'], join(folder, 'server'));
     const before = contentsOf(folder);
     expect(linesOf(folder)).toEqual(['first 1048576']);
     expect(contentsOf(folder)).toEqual(before);

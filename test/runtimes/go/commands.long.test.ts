@@ -1,5 +1,5 @@
 /** What needs a process of its own: the watchdog, and memory. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { project } from '../node/project.ts';
@@ -16,6 +16,15 @@ describe.runIf(hasGo)('a Go program', () => {
     const { code, err } = detcdIn(folder, 'run', './loops.mjs');
     const { file, line } = lineOf('the loop');
     expect([code, err]).toEqual([2, expect.stringContaining(`${file}:${line}: a goroutine of app`)]);
+  });
+
+  it('is built although the cache cannot be written', () => {
+    const cwd = project({
+      'once.mjs': `import { go, run } from 'detcd';\nrun({ machines: { app: ${probe('tick')} }, durationMs: 100 });`,
+    });
+    const env = { ...process.env, DETCD_CACHE_DIR: 'package.json/cache' };
+    const { status, stderr } = spawnSync(process.execPath, ['once.mjs'], { cwd, env, encoding: 'utf8' });
+    expect([status, stderr]).toEqual([0, expect.stringContaining('set DETCD_CACHE_DIR')]);
   });
 
   it('leaves no memory behind in 100 seeds, even if their results are kept', () => {

@@ -114,6 +114,21 @@ describe.runIf(hasGo)('a failure', () => {
     expect(alone(command).violations[0]).toMatchObject(violation);
   });
 
+  it('is not confused with a harmless signal or a log line', () => {
+    const { state, violations } = alone('noise');
+    expect(state.logs()[0]).toMatchObject({ text: 'fatal error: only a log line' });
+    expect(violations[0]?.fields).toMatchObject({ text: 'panic: assignment to entry in nil map' });
+  });
+
+  it("is the simulator's own if a recursion is too deep for V8", () => {
+    expect(alone('recurse 5000').violations).toEqual([]);
+    expect(alone('recurse 1000000').violations[0]).toMatchObject({
+      id: 'process/fully-simulated',
+      messageId: 'go/too-deep',
+      location: lineOf('the recursion'),
+    });
+  });
+
   it('only restarts a program that may fail', () => {
     const { state, violations } = simulated({ machines: { app: probe('panic', { mayFail: true }) } });
     expect([violations, state.exits.slice(0, 2)]).toMatchObject([[], [{ code: 2 }, { code: 2 }]]);
@@ -184,6 +199,22 @@ describe.runIf(hasGo)('the network', () => {
   it('carries more than the buffers hold', () => {
     const { state } = simulated({ machines: { echo: probe('echo'), client: probe('flood echo:7') } });
     expect(state.logs('flood')).toMatchObject([{ bytes: 3 << 20 }]);
+  });
+
+  it('connects a wildcard address to the machine itself', () => {
+    const { state, violations } = alone('wildcard');
+    expect([violations, state.exits]).toMatchObject([[], [{ code: 0 }]]);
+  });
+
+  it.each(['127.0.0.1:9', 'group:9'])('allows the absent address %s as the program wrote it', (address) => {
+    const machines = { group: probe('echo', { count: 2 }), app: probe(`dial ${address}`, { absent: [address] }) };
+    expect(simulated({ machines }).violations).toEqual([]);
+  });
+
+  it('needs only one machine of a group to listen', () => {
+    const group = probe('', { count: 3, args: ({ index }) => [index === 0 ? 'echo' : 'tick'] });
+    const { violations } = simulated({ machines: { group, app: probe('dial group:7') }, durationMs: 9000 });
+    expect(violations).toEqual([]);
   });
 
   it('is subject to faults of DNS, links and processes', () => {

@@ -50,13 +50,18 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly faultContext: EtcdFaultContext;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
+  private readonly hasPrograms: boolean;
 
-  /** `versionsOf` returns the versions that a machine can run. It starts with the first. */
+  /**
+   * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells whether
+   * the cluster has other clients than the workload's.
+   */
   constructor(
     shared: SharedWorld,
     injector: FaultInjector,
     options: WorldOptions,
     versionsOf: (machine: number) => readonly string[],
+    hasPrograms: boolean,
   ) {
     const world = new World(shared, options);
     const membership = new Membership(world);
@@ -64,6 +69,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
     super(world, injector, machines, transport);
     this.membership = membership;
+    this.hasPrograms = hasPrograms;
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
     transport.clientAt = (endpoint) => this.client(endpoint);
@@ -104,6 +110,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
       // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere.
       optionalFeatures: ['unixgram sockets'],
+      // The JSON gateway connects to its own member's listening address. Only a program can need it.
+      blockedIps: this.hasPrograms ? [] : ['0.0.0.0'],
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
       mayFail: true,
       onExit: ({ machine: { number } }, code, crash) => {

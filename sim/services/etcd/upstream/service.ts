@@ -72,13 +72,14 @@ export function createUpstreamInstance(
         { setting },
       ),
     );
+  const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const cluster = new UpstreamCluster(
     world,
     injector,
     { ...worldOptions, knobs: Object.fromEntries(knobs.filter(([name]) => hasFlag(name))) },
     (machine) => [...new Set([initial[Math.min(machine, initial.length) - 1] as string, ...upgrades])],
+    hasPrograms,
   );
-  const hasPrograms = world.sizes.machines > machines.length || !context.providesClients;
   const inspector = new UpstreamInspector(cluster, hasPrograms);
   const instance = createInstance(cluster, triggeredFaults === true, inspector);
   const isReady = (): boolean =>
@@ -99,7 +100,7 @@ export function createUpstreamInstance(
     vetoes: (action) => vetoes(world, action),
     startFaults(createNemesis) {
       instance.startFaults?.(createNemesis);
-      if (triggeredFaults !== false)
+      if (triggeredFaults !== false && context.nemesisOptions?.faults?.includes('preemption') !== false)
         startPreemptions(world, createNemesis(`preempt/${context.name}`), machines);
     },
     checkHistory() {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -34,6 +35,9 @@ var experiments = map[string]func(){
 	"echo":     echo,
 	"dial":     dial,
 	"flood":    flood,
+	"wildcard": wildcard,
+	"recurse":  func() { report("depth", "sum", recurse(must(strconv.Atoi(os.Args[2])))) },
+	"noise":    noise,
 }
 
 func main() {
@@ -132,6 +136,23 @@ func race() {
 
 func fail(counts map[string]int) {
 	counts["x"]++ // the panic
+}
+
+func recurse(depth int) int { // the recursion
+	if depth == 0 {
+		return 0
+	}
+	return 1 + recurse(depth-1)
+}
+
+// noise does harmless things, and then panics.
+func noise() {
+	syscall.Kill(os.Getpid(), syscall.SIGUSR1)
+	output := must(os.OpenFile("/dev/stderr", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
+	fmt.Fprintln(output, "fatal error: only a log line")
+	output.Close()
+	println("still running")
+	fail(nil)
 }
 
 func spawn() {

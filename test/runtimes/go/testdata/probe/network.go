@@ -35,6 +35,17 @@ func dial() {
 	}
 }
 
+// wildcard calls its own listeners by the addresses that they listen on.
+func wildcard() {
+	for _, network := range []string{"tcp", "tcp4"} {
+		listener := must(net.Listen(network, ":7"))
+		for _, address := range []string{listener.Addr().String(), ":7", "0.0.0.0:7", "[::]:7"} {
+			must(net.Dial("tcp", address)).Close()
+		}
+		listener.Close()
+	}
+}
+
 // flood sends more than the buffers hold.
 func flood() {
 	time.Sleep(100 * time.Millisecond)
