@@ -104,7 +104,9 @@ function load(program: string): GoBuild {
       module: new wasm.Module(bytes),
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
-      ownPackages: new Set(local?.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath))),
+      ownPackages: new Set(
+        local?.packages.flatMap((each) => (each.Standard === true ? [] : each.ImportPath)),
+      ),
     };
   } catch (error) {
     if (!(error instanceof GoCommandError)) throw error;
@@ -179,16 +181,21 @@ function createRequiringModule(program: string, scratch: string): Target {
   mkdirSync(directory);
   runGo(['mod', 'init', 'detcd'], directory, env);
   runGo(['get', program], directory, env);
-  return { directory, package: program.slice(0, program.indexOf('@')), env, workspace: null, workspaceCopy: null };
+  return {
+    directory,
+    package: program.slice(0, program.indexOf('@')),
+    env,
+    workspace: null,
+    workspaceCopy: null,
+  };
 }
 
 function withPackages(program: string, target: Target): ListedTarget {
   const fields = 'ImportPath,Name,Dir,Standard,GoFiles,SFiles,EmbedFiles,IgnoredGoFiles,Module';
-  const json = runGo(
-    ['list', '-e', '-deps', `-json=${fields}`, target.package],
-    target.directory,
-    { ...target.env, ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }) },
-  );
+  const json = runGo(['list', '-e', '-deps', `-json=${fields}`, target.package], target.directory, {
+    ...target.env,
+    ...(target.workspaceCopy !== null && { GOWORK: target.workspaceCopy }),
+  });
   const packages = JSON.parse(`[${json.replaceAll(/^\}\s*\{/gm, '},{')}]`) as GoPackage[];
   const name = packages.at(-1)?.Name;
   if (name !== undefined && name !== 'main')

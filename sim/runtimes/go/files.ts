@@ -260,7 +260,9 @@ function nameCalls(files: Files): Imports {
       const path = files.pathOf(directory, at, length);
       const stream = kernel.descriptors.get(streamPaths.indexOf(path));
       const file =
-        stream instanceof StandardStream ? stream : new OpenFile(kernel, path, options, (flags & Flag.sync) !== 0);
+        stream instanceof StandardStream
+          ? stream
+          : new OpenFile(kernel, path, options, (flags & Flag.sync) !== 0);
       return memory.setUint32(resultAt, kernel.descriptors.add(file));
     },
     path_create_directory: onPath((path) => host.files.mkdir(path, files.takeMode())),

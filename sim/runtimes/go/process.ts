@@ -187,8 +187,7 @@ export class GoProcess implements Process, Kernel {
     if (disposition === Disposition.notify) {
       if (!this.pendingSignals.includes(signal)) this.pendingSignals.push(signal);
       this.host.post(() => this.deliverSignal());
-    } else if (disposition !== Disposition.ignore && fatalSignals.includes(signal))
-      this.exit(128 + signal);
+    } else if (disposition !== Disposition.ignore && fatalSignals.includes(signal)) this.exit(128 + signal);
   }
 
   private deliverSignal(): void {

@@ -96,7 +96,11 @@ function formatAddress(address: SocketAddress): string {
 }
 
 /** Creates the calls. `onAttempt` learns of each connection, and of each name that does not exist. */
-export function socketCalls(kernel: Kernel, blockedIps: readonly string[], onAttempt: (attempt: ConnectionAttempt) => void): Imports {
+export function socketCalls(
+  kernel: Kernel,
+  blockedIps: readonly string[],
+  onAttempt: (attempt: ConnectionAttempt) => void,
+): Imports {
   const { host, memory, descriptors } = kernel;
   const { world } = host;
   const machine = host.machine.number;

@@ -207,7 +207,10 @@ describe.runIf(hasGo)('the network', () => {
   });
 
   it.each(['127.0.0.1:9', 'group:9'])('allows the absent address %s as the program wrote it', (address) => {
-    const machines = { group: probe('echo', { count: 2 }), app: probe(`dial ${address}`, { absent: [address] }) };
+    const machines = {
+      group: probe('echo', { count: 2 }),
+      app: probe(`dial ${address}`, { absent: [address] }),
+    };
     expect(simulated({ machines }).violations).toEqual([]);
   });
 

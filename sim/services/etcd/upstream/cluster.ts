@@ -52,12 +52,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly faultContext: EtcdFaultContext;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
-<<<<<<< HEAD
   private readonly hasPrograms: boolean;
-||||||| 94509409
-=======
   private readonly calls: CallTraffic;
->>>>>>> integ
 
   /**
    * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells whether
@@ -76,12 +72,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
-<<<<<<< HEAD
     this.hasPrograms = hasPrograms;
-||||||| 94509409
-=======
     this.calls = transport.calls;
->>>>>>> integ
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
     transport.clientAt = (endpoint) => this.client(endpoint);
