@@ -25,7 +25,7 @@ import {
 } from './ring_frame.ts';
 import { layOut, Motion } from './ring_layout.ts';
 import { drawMachines } from './ring_machines.ts';
-import { drawLinks, drawMessages, drawWalls } from './ring_network.ts';
+import { drawLinks, drawMessages, drawWalls, latestTarget } from './ring_network.ts';
 import { drawTable, heightOf, type Table, tableOf } from './ring_tables.ts';
 import { groupColor, type Palette } from './theme.ts';
 
@@ -81,6 +81,12 @@ export class Ring {
       clientHeight: plain === 'glance' ? 28 : 2 * canvas.font + (canvas.isSmall ? 11 : 16),
     };
     const ids = clients.map(({ id }) => id);
+    // For beginners, a client stands below the side that it talks to, so that its line does not cross a wall.
+    const sideOf = (client: number): number => {
+      const machine = latestTarget(this.model, client, this.atNs);
+      return machine < 0 ? 0.5 : network.sides.findIndex(({ machines }) => machines.includes(machine));
+    };
+    if (plain !== null && network.sides.length > 1) ids.sort((a, b) => sideOf(a) - sideOf(b));
     const target = layOut(area, {
       ...sizes,
       sides: network.sides.map((side) => ({

@@ -84,7 +84,7 @@ function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
   const { radius, chipHeight, clientWidth, clientHeight } = frame;
   const toBox = (halfWidth: number, depth: number): number =>
     Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
-  if (frame.clients.some(({ id }) => id === lane)) return toBox(clientWidth / 2, clientHeight / 2) + 3;
+  if (frame.clients.some(({ id }) => id === lane)) return toBox(clientWidth / 2, clientHeight / 2 + 7 * Math.abs(x)) + 3;
   const belowChips = y > 0 && chipHeight > 0 ? toBox(radius, radius + chipHeight) : 0;
   return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
 }
@@ -185,12 +185,11 @@ const requestTo = argument('requestSend', 'to');
 /** An operation's latest request is looked for among this many messages of its client. */
 const requestsSearched = 2000;
 
-/** Draws a dotted line from a client to the machine that it sent its latest request to. */
-function drawConnection(frame: RingFrame, client: number): void {
-  const { canvas, model, atNs } = frame;
+/** Returns the machine that a client had sent its latest request to by `atNs`, or -1. */
+export function latestTarget(model: RunModel, client: number, atNs: number): number {
   const { trace } = model;
   const operation = latestOperation(model, client, atNs);
-  if (operation === undefined) return;
+  if (operation === undefined) return -1;
   let target = -1;
   const last = Math.min(trace.length - 1, operation.invokeEvent + requestsSearched);
   for (let event = operation.invokeEvent; event <= last; event++) {
@@ -198,6 +197,13 @@ function drawConnection(frame: RingFrame, client: number): void {
     if (trace.kinds[event] === Kind.requestSend && trace.lanes[event] === client)
       target = trace.arg(event, requestTo);
   }
+  return target;
+}
+
+/** Draws a dotted line from a client to the machine that it sent its latest request to. */
+function drawConnection(frame: RingFrame, client: number): void {
+  const { canvas, model, atNs } = frame;
+  const target = latestTarget(model, client, atNs);
   if (!frame.places.has(target)) return;
   const [route, wallX] = [new Route(frame, client, target), wallBetween(frame, client, target)];
   const d = pathOf([route.at(0), route.at(wallX === null ? 1 : clamp(route.shareAt(wallX)))]);
