@@ -21,7 +21,6 @@ import {
   type Runtime,
 } from '../../run/process.ts';
 import type { AnyService, Service } from '../../run/service.ts';
-import { checkView } from '../../run/view_recorder.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOf } from './files.ts';
@@ -249,7 +248,7 @@ function callbackRuntime<Running extends Program>(
           program.onMessage?.(message, group.indexOf(from) + 1, host.world.nameOf(from)),
         ...(program.onRequest !== undefined && { onRequest: program.onRequest.bind(program) }),
         ...(program.inspect !== undefined && {
-          inspect: () => renumbered(checkView(program.inspect?.(), host.name), group),
+          inspect: () => renumbered(program.inspect?.() as MachineView, group),
         }),
       };
     },
@@ -258,6 +257,8 @@ function callbackRuntime<Running extends Program>(
 
 /** Converts the member numbers in a view from the group's to the simulation's. */
 function renumbered(view: MachineView, group: readonly number[]): MachineView {
+  // The view has not been validated yet.
+  if (!Array.isArray((view as MachineView | undefined)?.suspicions)) return view;
   const suspicions = view.suspicions?.map((each) => ({ ...each, member: group[each.member - 1] ?? 0 }));
   return { ...view, suspicions };
 }
