@@ -84,7 +84,8 @@ function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
   const { radius, chipHeight, clientWidth, clientHeight } = frame;
   const toBox = (halfWidth: number, depth: number): number =>
     Math.min(halfWidth / Math.abs(x), depth / Math.abs(y));
-  if (frame.clients.some(({ id }) => id === lane)) return toBox(clientWidth / 2, clientHeight / 2 + 7 * Math.abs(x)) + 3;
+  if (frame.clients.some(({ id }) => id === lane))
+    return toBox(clientWidth / 2, clientHeight / 2 + 7 * Math.abs(x)) + 3;
   const belowChips = y > 0 && chipHeight > 0 ? toBox(radius, radius + chipHeight) : 0;
   return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
 }
