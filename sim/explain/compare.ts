@@ -162,7 +162,9 @@ export function counterparts(
 
 /** The two runs show different transactions, so the names of those must not count. */
 function plainLabel({ label }: Step): string {
-  return label.messageId === 'explain/in-transaction' ? renderField('step', label.fields['step'] ?? '') : label.message;
+  return label.messageId === 'explain/in-transaction'
+    ? renderField('step', label.fields['step'] ?? '')
+    : label.message;
 }
 
 function keyOfStep({ step, action }: PlacedStep): string {

@@ -116,7 +116,10 @@ export function layOut(
       action.kind === 'message' && action.to !== action.lane
         ? messageSteps(layout, action, between)
         : [localStep(layout, action)];
-    return own.map((placed) => ({ ...placed, step: { ...placed.step, label: inTransaction(action, placed.step.label, names) } }));
+    return own.map((placed) => ({
+      ...placed,
+      step: { ...placed.step, label: inTransaction(action, placed.step.label, names) },
+    }));
   });
   const rows = [...steps, ...faults].sort((a, b) => a.order - b.order);
   const lastStart = Math.max(...starts);

@@ -49,7 +49,12 @@ describe.for([1, 1000])('the tap, with %i bytes at a time', (size) => {
       ['onWrite', parse('s', 'select $1 + 1 as n'), encode('D', 'Ss'), sync],
       ['onRead', encode('t', uint16(1), TypeOid.int4), encode('T', uint16(1), ...column), ready('T')],
       ['onWrite', bind('s', 1, Uint8Array.of(0, 0, 1, 0)), execute, sync],
-      ['onRead', encode('D', uint16(1), ...value(Uint8Array.of(0, 0, 1, 1))), encode('C', 'SELECT 1'), ready('T')],
+      [
+        'onRead',
+        encode('D', uint16(1), ...value(Uint8Array.of(0, 0, 1, 1))),
+        encode('C', 'SELECT 1'),
+        ready('T'),
+      ],
     ];
     expect(decode(turns, size)).toEqual(['select 256 + 1 as n => n=257']);
   });

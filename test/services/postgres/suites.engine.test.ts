@@ -51,8 +51,13 @@ async function runSuite(name: string, driver: string, schedule: string) {
   // To repeat single tests, list their names here.
   const only = process.env['DETCD_POSTGRES_TESTS']?.split(' ');
   const args = [
-    '--host=127.0.0.1', '--user=postgres', '--max-connections=1', `--bindir=${pgConfig('--bindir')}`,
-    `--inputdir=${input}`, `--expecteddir=${input}`, `--outputdir=${output}`,
+    '--host=127.0.0.1',
+    '--user=postgres',
+    '--max-connections=1',
+    `--bindir=${pgConfig('--bindir')}`,
+    `--inputdir=${input}`,
+    `--expecteddir=${input}`,
+    `--outputdir=${output}`,
     '--dlpath=/usr/local/pgsql/lib',
     ...(only ?? [`--schedule=${join(input, schedule)}`]),
   ];
