@@ -44,8 +44,6 @@ const defaultSettings: PostgresSettings = {
   io_method: 'sync',
   max_logical_replication_workers: 0,
   unix_socket_directories: '',
-  // Postgres measures only its C stack. With much more, a runaway PL/pgSQL recursion would overflow V8's stack first.
-  max_stack_depth: '400kB',
   // The machine restarts it instead. Postgres 18 hangs if its own restart fails before the replay of the WAL.
   restart_after_crash: false,
   // The trace has every statement already.
