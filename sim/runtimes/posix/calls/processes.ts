@@ -12,9 +12,10 @@ const noHang = 1;
 /** V8's own stack is not larger than the upper limit, so a thread could not use more. */
 const threadStackBytes = { min: 256 * 1024, max: 1024 * 1024 };
 /**
- * In PostgreSQL's recursions, a call stack that Asyncify saves in this size takes at most 600 of V8's 984 KB.
+ * In PostgreSQL's recursions, a call stack that Asyncify saves in this size takes at most 715 of V8's 984 KB.
+ * Its isolation test subxid-overflow needs more than 128 KB.
  */
-const savedStackBytesMax = 128 * 1024;
+const savedStackBytesMax = 152 * 1024;
 /** The size of each field of `struct utsname`. */
 const nameFieldBytes = 65;
 
