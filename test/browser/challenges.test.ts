@@ -22,6 +22,7 @@ describePage('a challenge', (stage) => {
       .click();
     await page.waitForSelector('.challenge-faults li');
     expect(await page.textContent('.challenge-faults b')).toBe('Faults: 1 of 1');
+    expect(await page.textContent('.ring-news')).toContain('n2');
     await check.click();
     await page.waitForSelector('.challenge-result[data-status=solved]');
     expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);

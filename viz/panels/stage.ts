@@ -357,8 +357,13 @@ export class Stage {
     this.picture.addEventListener('click', ({ target }) => this.actOn(target));
     this.picture.addEventListener('pointerdown', (event) => this.pull(event));
     this.element.addEventListener('keydown', (event) => this.onKey(event));
+    let faults = session.model.info.faultSchedule.length;
     session.onChange((change) => {
+      const hasNewFault = session.model.info.faultSchedule.length > faults;
+      faults = session.model.info.faultSchedule.length;
       if (!this.element.isConnected) return;
+      // A fault lands at the end of a live run. Show its effect even if playback is paused.
+      if (hasNewFault && !this.isPlaying) this.restAt(this.endNs);
       if (change === 'selection') this.follow();
       if (change === 'table' && !this.isInLesson && !this.params.has('embed')) this.leaveForTable();
     });
