@@ -48,6 +48,7 @@ const textPatterns = [
   new RegExp(String.raw`(\b${names}(?:=(?!>)| = |"?: ?)|--${names} )([^\s&,;"'\x60\\[\]{}()]+)`, 'gi'),
   /(^(?:AUTH|auth|(?:HELLO|hello) \d+ (?:AUTH|auth)) )(\S+(?: \S+)?)$/g,
   /(^(?:HELLO|hello) \d+ (?:AUTH|auth) \S+ )(\S+)/g,
+  /(\b(?:requirepass|masterauth|primaryauth) |^ACL SETUSER .*? >)([^\s"']+)/gi,
 ];
 
 const insertPattern = /(\(([^()]*)\)\s*values\b)([^]*)/i;

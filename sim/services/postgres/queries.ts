@@ -159,8 +159,10 @@ export class Queries {
   }
 
   private clientOf({ server, copy, clients }: Target, database: string): Client {
-    const { world, options } = this.cluster;
-    const parameters = { ...sessionSettings, user: options.user, database };
+    const { world, options, primary } = this.cluster;
+    // A replica rejects every statement if the default is serializable.
+    const isolation = server !== primary && { default_transaction_isolation: 'repeatable read' };
+    const parameters = { ...sessionSettings, ...isolation, user: options.user, database };
     const client =
       clients.get(database) ??
       copy?.connect(parameters) ??

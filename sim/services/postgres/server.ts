@@ -73,6 +73,7 @@ const fixedSettings: PostgresSettings = {
   log_destination: 'stderr',
   logging_collector: false,
   log_line_prefix: '',
+  log_error_verbosity: 'default',
 };
 
 /** The settings that users cannot change. */
@@ -130,8 +131,9 @@ export function serverCommand(files: FileSystem, options: ServerOptions, start: 
 
 /** Returns the lines of a server's output that say why it failed. */
 export function failureIn(lines: readonly string[]): string {
-  const errors = lines.filter((line) =>
-    /\b(?:FATAL|PANIC|error): |invalid value|unrecognized conf/.test(line),
-  );
+  // The server logs what is wrong with each setting, and then only says that the file contains errors.
+  const rejectedAt = lines.findIndex((line) => /FATAL: +configuration file .* contains errors/.test(line));
+  if (rejectedAt > 0) return lines.slice(0, rejectedAt).slice(-6).join('\n');
+  const errors = lines.filter((line) => /\b(?:FATAL|PANIC|error): /.test(line));
   return [...new Set(errors.length > 0 ? errors : lines)].slice(-3).join('\n');
 }

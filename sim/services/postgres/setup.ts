@@ -16,7 +16,7 @@ import { type Client, StatementError } from './client.ts';
 import { migrate, type PreparedImage } from './migration.ts';
 import { PrivateServer, StartError } from './private_server.ts';
 import { binDirectory, failureIn, firstDataDirectory, type ServerOptions } from './server.ts';
-import { quoteLiteral, quoteName, type ScriptStatement, splitScript } from './sql_text.ts';
+import { quoteLiteral, quoteName, type ScriptStatement, splitScript, withoutRollback } from './sql_text.ts';
 
 /** SQL that is given as text. */
 export interface InlineSql {
@@ -44,16 +44,18 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
     const key = [...before, JSON.stringify(content)];
     return { key, load: () => cachedImage(engine, key, create) };
   };
-  const withClient = (
+  const withSessions = (
     image: FileImage,
     account: Record<string, string>,
-    work: (client: Client) => void,
+    sessions: readonly ((client: Client) => void)[],
   ): FileImage => {
     const server = new PrivateServer({ image }, options);
     try {
-      const client = server.connect({ ...account, ...unlimited });
-      work(client);
-      client.close();
+      for (const work of sessions) {
+        const client = server.connect({ ...account, ...unlimited });
+        work(client);
+        client.close();
+      }
       return server.stop();
     } finally {
       server.close();
@@ -62,7 +64,7 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
   try {
     const empty = next([], initdbArguments, initdb);
     const first = next(empty.key, options, () =>
-      withClient(empty.load(), { user: 'postgres' }, (client) => createAccount(client, options)),
+      withSessions(empty.load(), { user: 'postgres' }, [(client) => createAccount(client, options)]),
     );
     return steps
       .reduce((before, step, at) => {
@@ -70,11 +72,9 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
         const scripts =
           typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
         const texts = scripts.map(({ text }) => text);
-        return next(before.key, texts, () =>
-          withClient(before.load(), { user, database }, (client) =>
-            scripts.forEach((each) => runScript(client, each)),
-          ),
-        );
+        // A script's SET must not reach the next one. A dump, for example, empties the search path.
+        const sessions = scripts.map((each) => (client: Client) => runScript(client, each));
+        return next(before.key, texts, () => withSessions(before.load(), { user, database }, sessions));
       }, first)
       .load();
   } catch (error) {
@@ -84,7 +84,7 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
 }
 
 /** A timeout in `settings` is meant for the programs under test. */
-export const unlimited = { statement_timeout: '0', transaction_timeout: '0', client_encoding: 'UTF8' };
+export const unlimited = { statement_timeout: '0', transaction_timeout: '0', idle_session_timeout: '0', client_encoding: 'UTF8' };
 
 const initdbArguments = [
   `--pgdata=${firstDataDirectory}`,
@@ -133,10 +133,17 @@ function readScripts(path: string): Script[] {
     : [path];
   if (paths.length === 0)
     throw new UsageError(`postgres(): \`setup\` names ${path}, which has no .sql file.`);
-  return paths.map((each) => ({
-    name: relative('.', each),
-    text: readFileSync(each, 'utf8').replace(/^\uFEFF/, ''),
-  }));
+  return paths.map(readScript);
+}
+
+function readScript(path: string): Script {
+  const name = relative('.', path);
+  if (/\.[cm]?[jt]s$/.test(path))
+    throw new UsageError(`postgres(): \`setup\` reads ${name} as SQL. To run a program, pass node('${name}').`);
+  const text = readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
+  if (text.includes('\0'))
+    throw new UsageError(`${name} is not SQL in UTF-8. For a dump, use pg_dump --format=plain.`);
+  return { name, text: withoutRollback(text) };
 }
 
 /** Puts `2_b.sql` before `10_a.sql`. */
@@ -165,7 +172,9 @@ function runScript(client: Client, { name, text }: Script): void {
 }
 
 /** The server counts characters, and reports no position for an error that arises during execution. */
-function lineOf({ text, line }: ScriptStatement, { fields }: StatementError): number {
+function lineOf({ text, line, copyData }: ScriptStatement, { fields }: StatementError): number {
+  const [, row] = /^COPY .+?, line (\d+)/m.exec(fields?.context ?? '') ?? [];
+  if (copyData !== undefined && row !== undefined) return line + text.split('\n').length - 1 + Number(row);
   const before = Array.from(text).slice(0, (fields?.position ?? 1) - 1);
   return line + before.filter((character) => character === '\n').length;
 }

@@ -68,6 +68,21 @@ export function withParameters(sql: string, values: readonly (string | null)[]):
   return result;
 }
 
+/** The comments with which dbmate, goose, sql-migrate and node-pg-migrate start each half of a migration. */
+const directionLine = /^\s*--\s*(?:(?:migrate:|\+goose +|\+migrate +)(up|down)\b|(up|down) migration\s*$)/i;
+
+/** Empties the lines of a migration file that undo it. */
+export function withoutRollback(sql: string): string {
+  const lines = sql.split('\n');
+  let isDown = false;
+  for (const [at, line] of lines.entries()) {
+    const match = directionLine.exec(line);
+    if (match !== null) isDown = (match[1] ?? match[2])?.toLowerCase() === 'down';
+    if (isDown) lines[at] = '';
+  }
+  return lines.join('\n');
+}
+
 const isBlank = ({ text }: Token): boolean => /^(?:\s|--|\/\*)/.test(text);
 
 function endOfLine(sql: string, at: number): number {

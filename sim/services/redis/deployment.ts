@@ -59,7 +59,8 @@ const warningsShown = 3;
 const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
 const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
 const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
-const damagedLine = /^Bad file format reading the append only file (.+?): /;
+/** Garbage that starts inside an argument may pass as a command, which is then unknown or incomplete. */
+const damagedLine = /^(?:Bad file format|Error|Unexpected end of file) reading the append only file (.+?)(?:: |, error: |\. You can)/;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */
@@ -180,7 +181,7 @@ export class Deployment {
   }
 
   private observe(host: ProcessHost, instance: Instance): PosixObserver {
-    const { name } = this.context;
+    const { name, injector } = this.context;
     let configError: string[] | undefined;
     instance.hasStarted = false;
     // A process that fails at every start is reported with the reason of its last complete attempt.
@@ -200,9 +201,13 @@ export class Deployment {
           this.updateRole(host, instance, role, text);
         host.log(text, { level: level === '#' ? 'warning' : 'info' });
       },
-      onExit() {
-        if (configError === undefined) return;
-        const reason = configError.filter((text) => !text.startsWith('Reading the configuration'));
+      onExit(_, code) {
+        // Some directives, such as a missing `aclfile`, fail only later in the start.
+        const isUnprovoked = code === 1 && !instance.hasStarted && injector.record.length === 0;
+        if (configError === undefined && !isUnprovoked) return;
+        const reason =
+          configError?.filter((text) => !text.startsWith('Reading the configuration')) ??
+          warnings.slice(-warningsShown);
         throw new UsageError(`machines.${name}: Valkey rejects its configuration:\n${reason.join('\n')}`);
       },
     };

@@ -71,6 +71,8 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     expect(() => postgres({ failover: true })).toThrow(/needs a replica/);
     expect(() => postgres({ setup: './absent.sql' })).toThrow(/absent\.sql.*not found/);
     expect(() => firstRow({ settings: { work_mme: 1 } }, 'select')).toThrow(/unrecognized.*"work_mme"/);
+    expect(() => firstRow({ settings: { max_connections: 0 } }, 'select')).toThrow(/valid range.*"max_connections"/);
+    expect(() => postgres({ settings: { log_error_verbosity: 'verbose' } })).toThrow(/detcd sets itself/);
   });
 
   describe('setup', () => {
@@ -86,7 +88,22 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(sum()).toEqual({ sum: 7 });
     });
 
+    it('gives each file a session of its own, and skips the half of a migration that undoes it', () => {
+      const folder = project({
+        'sql/1_dump.sql': `select pg_catalog.set_config('search_path', '', false);`,
+        'sql/2_table.sql': '-- migrate:up\ncreate table t as select 1 as n;\n-- migrate:down\ndrop table t;',
+      });
+      expect(firstRow({ setup: join(folder, 'sql') }, 'select n from t')).toEqual({ n: 1 });
+    });
+
+    it('rejects the path of a program', () => {
+      const setup = join(project({ 'migrate.ts': 'export {};' }), 'migrate.ts');
+      expect(() => firstRow({ setup }, 'select')).toThrow(/pass node\(/);
+    });
+
     it.for([
+      ['create table t (n int);\nCOPY t FROM stdin;\n1\nx\n\\.\n', /schema\.sql:4: invalid input syntax/],
+      ['PGDMP\0', /schema\.sql is not SQL/],
       ['create table t (\n  n int,\n  m itn\n);', /schema\.sql:3: type "itn" does not exist$/],
       [
         'create table t (n int unique);\n-- rows\ninsert into t\n  values (1), (1);',
@@ -147,6 +164,12 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
 
     it.for(['select * from absent', 'update counter set n = 0'])('rejects `%s`', (sql) => {
       expect(() => firstRow({ setup: counter }, sql)).toThrow(UsageError);
+    });
+
+    it('reads a replica although the default isolation is serializable', () => {
+      const options = { replicas: 1, settings: { default_transaction_isolation: 'serializable' } };
+      const { result } = observe(options, (db) => db.query('select 1 as n', [], { machine: 'db-2' }));
+      expect(result).toEqual([{ n: 1 }]);
     });
 
     it('in a check sees unlogged rows, and is not blocked by what a program has locked', () => {

@@ -9,6 +9,7 @@ import {
   settingsOf,
 } from '../../../sim/services/redis/config.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
+import { redactText } from '../../../sim/trace/redact.ts';
 
 it('has a machine for each server, and further ones only for further Sentinels', () => {
   const sizes = [
@@ -78,6 +79,10 @@ it.each([
   expect(replies.map((reply) => pairing.take(readResp(reply, 0) as RespFrame) ?? '-').join(' ')).toBe(
     'LRANGE SUBSCRIBE - - PING UNSUBSCRIBE - LRANGE',
   );
+});
+
+it.each(['CONFIG SET requirepass sesame', 'ACL SETUSER ann on >sesame ~*'])('redacts %s', (command) => {
+  expect(redactText(command)).toBe(command.replace('sesame', '[redacted]'));
 });
 
 it('shortens scripts and binary arguments', () => {

@@ -90,6 +90,7 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
 
   it("reports a directive that Valkey rejects, and a check's misuse", () => {
     expect(() => simulate({ config: { appendfsync: 'often' } }, '', () => 0)).toThrow(/appendfsync often/);
+    expect(() => simulate({ config: { aclfile: '/absent.acl' } }, '', () => 0)).toThrow(/absent\.acl/);
     simulate({}, '', ({ command }) => {
       expect(() => command(['GETT'])).toThrow(UsageError);
       expect(() => command(['GET', 'k'], { machine: 'other' })).toThrow(UsageError);
@@ -124,6 +125,23 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
     const runs = ['1', '2', '3', '4', '5'].map((seed) => lostBy(config, fault, seed));
     expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
     expect(runs.some(({ result = 0 }) => result > 0)).toBe(loses);
+  });
+
+  it('repairs an append-only file whose garbage starts inside the name of a command', () => {
+    const body = `const send = connect('cache');
+      for (const words of [['SET', 'k', 1], ['MULTI'], ['INCR', 'k'], ['INCR', 'k'], ['EXEC']]) await send(...words);`;
+    const config = { appendonly: true, appendfsync: 'always' };
+    const { violations, result } = simulate({ config }, body, ({ command }) => command(['GET', 'k']), {
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1000);
+        nemesis.crash('cache', 'drop');
+        const files = nemesis.disk('cache').durableFiles();
+        const { path: file = '', bytes = 0 } = files.find(({ path }) => path.endsWith('incr.aof')) ?? {};
+        // The file ends with EXEC and a line break.
+        nemesis.inject({ kind: 'diskRot', member: 1, file, bits: [3, 2, 1].map((back) => 8 * (bytes - back)) });
+      },
+    });
+    expect([violations, result]).toEqual([[], '1']);
   });
 
   it('fails over with real Sentinels, and demotes the former primary', () => {
