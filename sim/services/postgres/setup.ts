@@ -84,7 +84,12 @@ export function prepareImage(name: string, options: ServerOptions, steps: readon
 }
 
 /** A timeout in `settings` is meant for the programs under test. */
-export const unlimited = { statement_timeout: '0', transaction_timeout: '0', idle_session_timeout: '0', client_encoding: 'UTF8' };
+export const unlimited = {
+  statement_timeout: '0',
+  transaction_timeout: '0',
+  idle_session_timeout: '0',
+  client_encoding: 'UTF8',
+};
 
 const initdbArguments = [
   `--pgdata=${firstDataDirectory}`,
@@ -139,7 +144,9 @@ function readScripts(path: string): Script[] {
 function readScript(path: string): Script {
   const name = relative('.', path);
   if (/\.[cm]?[jt]s$/.test(path))
-    throw new UsageError(`postgres(): \`setup\` reads ${name} as SQL. To run a program, pass node('${name}').`);
+    throw new UsageError(
+      `postgres(): \`setup\` reads ${name} as SQL. To run a program, pass node('${name}').`,
+    );
   const text = readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
   if (text.includes('\0'))
     throw new UsageError(`${name} is not SQL in UTF-8. For a dump, use pg_dump --format=plain.`);

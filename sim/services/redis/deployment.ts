@@ -60,7 +60,8 @@ const logLine = /^\d+:([MSXC]) \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)/;
 const startedLine = /^(?:Ready to accept connections|\+monitor master)/;
 const followsLine = /^Connecting to PRIMARY ([\d.]+):/;
 /** Garbage that starts inside an argument may pass as a command, which is then unknown or incomplete. */
-const damagedLine = /^(?:Bad file format|Error|Unexpected end of file) reading the append only file (.+?)(?:: |, error: |\. You can)/;
+const damagedLine =
+  /^(?:Bad file format|Error|Unexpected end of file) reading the append only file (.+?)(?:: |, error: |\. You can)/;
 const synchronizedLine = /^(?:PRIMARY <-> REPLICA sync: Finished with success|Successful partial resync)/;
 
 /** Returns whether the process is running and has loaded its data. */

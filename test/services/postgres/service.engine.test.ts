@@ -71,7 +71,9 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     expect(() => postgres({ failover: true })).toThrow(/needs a replica/);
     expect(() => postgres({ setup: './absent.sql' })).toThrow(/absent\.sql.*not found/);
     expect(() => firstRow({ settings: { work_mme: 1 } }, 'select')).toThrow(/unrecognized.*"work_mme"/);
-    expect(() => firstRow({ settings: { max_connections: 0 } }, 'select')).toThrow(/valid range.*"max_connections"/);
+    expect(() => firstRow({ settings: { max_connections: 0 } }, 'select')).toThrow(
+      /valid range.*"max_connections"/,
+    );
     expect(() => postgres({ settings: { log_error_verbosity: 'verbose' } })).toThrow(/detcd sets itself/);
   });
 

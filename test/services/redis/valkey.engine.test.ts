@@ -138,7 +138,12 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
         const files = nemesis.disk('cache').durableFiles();
         const { path: file = '', bytes = 0 } = files.find(({ path }) => path.endsWith('incr.aof')) ?? {};
         // The file ends with EXEC and a line break.
-        nemesis.inject({ kind: 'diskRot', member: 1, file, bits: [3, 2, 1].map((back) => 8 * (bytes - back)) });
+        nemesis.inject({
+          kind: 'diskRot',
+          member: 1,
+          file,
+          bits: [3, 2, 1].map((back) => 8 * (bytes - back)),
+        });
       },
     });
     expect([violations, result]).toEqual([[], '1']);
