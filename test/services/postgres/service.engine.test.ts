@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
+import { processes } from '../../../sim/run/deployment.ts';
 import { unique } from '../../../sim/run/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
@@ -185,6 +186,16 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(result).toEqual([[{ n: 1 }], [{ n: 52 }]]);
     });
 
+    it('works if the server shares its machine with a program', () => {
+      const app = inlineProgram(`await sleep(500);
+        await (await open({ host: 'localhost' })).query('update counter set n = 0');`);
+      const scenario = complete({
+        machines: { box: processes({ db: postgres({ setup: counter }), app }) },
+        check: ({ services }) => services.box.db.query('select from counter where n = 0').length === 1,
+      });
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+    });
+
     it('in an invariant sees each commit, and does not change the run', () => {
       const app = inlineProgram(`const client = await open();
         for (let i = 0; i < 2; i++) await sleep(500), await client.query('update counter set n = n + 1');`);
@@ -250,7 +261,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       'app > db delivered: T2: begin => BEGIN',
       'app > db delivered: T2: select n from counter => n=52',
       'app > db delivered: T2: update counter set n = 53',
-      expect.stringMatching(/^db: T2: app waits for app \(ShareLock on transaction \d+\)$/),
+      expect.stringMatching(/^db: T2 waits for T1 \(ShareLock on transaction \d+\)$/),
       'app > db delivered: T1: commit => COMMIT',
       'db > app delivered: T2: UPDATE 1',
       'app > db delivered: T2: commit => COMMIT',
