@@ -21,7 +21,7 @@ const names = String.raw`[\w-]{0,40}?(?:pass(?:word|wd|phrase)(?:[_-]?(?:hash|co
 const assigns = String.raw`(?:: string =|=>|[!=]==?|[:=]|\?\?|\|\|)`;
 const secretName = new RegExp(`^(?:${names}|pass|auth)$`, 'i');
 const mayHaveSecret =
-  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|bearer|basic|crypt|:\/\/|eyJ|k_|gh._|_pat_|xox|AKIA|^[\w+/]{64}$/i;
+  /pass|pwd|secret|token|key|credential|auth|cookie|session|signature|setuser|bearer|basic|crypt|:\/\/|eyJ|k_|gh._|_pat_|xox|AKIA|^[\w+/]{64}$/i;
 
 /** In each pattern, the first group is kept and the second is the credential. */
 const literalPatterns = [
