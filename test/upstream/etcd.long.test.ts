@@ -4,6 +4,7 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { etcd } from '../../sim/api/library.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { hasGo } from '../runtimes/go/support.ts';
@@ -31,6 +32,37 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const { verdict, summary } = runOf(name, 1, { etcd: '3.6', members: 3, durationMs: 6000 });
     expect([verdict.violations, verdict.passed]).toEqual([[], true]);
     expect(summary.operations.ok).toBeGreaterThan(0);
+  });
+
+  it('repairs a torn WAL record', () => {
+    let repairs = 0;
+    const scenario: EtcdScenario = {
+      name: 'torn-records',
+      description: 'A member loses power while it syncs records that span several sectors.',
+      machines: { etcd: etcd({ members: 1, version: '3.6' }) },
+      clients: 4,
+      durationMs: 60_000,
+      *workload(client) {
+        for (let n = 0; !client.over; n++) {
+          yield* client.put(`key${client.number}`, `${n}`.padEnd(3000, '.'));
+          yield* client.sleep(100);
+        }
+      },
+      *nemesis(nemesis) {
+        for (;;) {
+          yield* nemesis.untilLeader();
+          yield* nemesis.sleep(300);
+          yield* nemesis.untilBoundary({ kind: 'sync', target: '.wal' });
+          yield* nemesis.bounce(1, 50);
+        }
+      },
+      check({ logs }) {
+        repairs = logs().filter(({ text }) => text.includes('repaired WAL')).length;
+        return true;
+      },
+    };
+    expect(violatedIn(runScenario({ scenario, seed: '1' }).info)).toEqual([]);
+    expect(repairs).toBeGreaterThan(0);
   });
 
   it('says which checks and faults are not applicable', () => {
