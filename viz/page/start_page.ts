@@ -1,7 +1,6 @@
 /**
  * The start page, shown when no run is open. It is also the home page of the documentation site. Loaded on demand.
  */
-import { version } from '../../core/version.ts';
 import { button, h, replaceChildren, svg } from '../drawing/dom.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { busyCluster } from '../live/live_start.ts';
@@ -141,7 +140,7 @@ function introduction(): HTMLElement {
 /** The documentation site has the package's tarball, and names it in a `<meta>` element. */
 function installLine(): HTMLElement {
   const tarball = document.querySelector<HTMLMetaElement>('meta[name="detcd-tarball"]')?.content;
-  const source = tarball === undefined ? `./detcd-${version}.tgz` : new URL(tarball, location.href).href;
+  const source = tarball === undefined ? './detcd-*.tgz' : new URL(tarball, location.href).href;
   return h(
     'div',
     { class: 'home-install' },

@@ -1,7 +1,6 @@
 /** Native add-ons, whose system calls would bypass the simulator. Only that of better-sqlite3 is simulated. */
 import { msg } from '../../base/message.ts';
 import { unavailableError } from './process.ts';
-import { createBetterSqlite3AddOn } from './sqlite/better_sqlite3.ts';
 
 /** Packages in JavaScript or WebAssembly that have the same API as an add-on. */
 const equivalents = new Map([
@@ -14,21 +13,23 @@ const equivalents = new Map([
   ['rollup', '@rollup/wasm-node'],
 ]);
 
-const inBetterSqlite3 = /\/node_modules\/better-sqlite3(?:-\d+)?\/(?!node_modules\/)/;
+const simulatedAddOns: { readonly paths: RegExp; readonly create: () => object }[] = [];
+
+/** Simulates an add-on. `paths` matches its binary, and the other files of its package. */
+export function defineAddOn(paths: RegExp, create: () => object): void {
+  simulatedAddOns.push({ paths, create });
+}
+
+/** Returns the function that creates the simulated add-on to which a file belongs, if there is one. */
+export function simulatedAddOnOf(filename: string): (() => object) | undefined {
+  return simulatedAddOns.find(({ paths }) => paths.test(filename))?.create;
+}
 
 /** Returns the exports of the add-on at this path. Throws, and adds a warning to the run, if it is not simulated. */
 export function loadAddOn(filename: string): object {
-  if (inBetterSqlite3.test(filename) || filename.endsWith('/better_sqlite3.node'))
-    return createBetterSqlite3AddOn();
-  throw addOnError(filename);
-}
-
-/**
- * Returns what a file gets for the package `bindings`, which searches for a compiled add-on, or undefined for the
- * real package. A simulated add-on need not have been compiled.
- */
-export function bindingsFor(filename: string): (() => object) | undefined {
-  return inBetterSqlite3.test(filename) ? createBetterSqlite3AddOn : undefined;
+  const create = simulatedAddOnOf(filename);
+  if (create === undefined) throw addOnError(filename);
+  return create();
 }
 
 function addOnError(filename: string): Error {

@@ -13,7 +13,7 @@ import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from 
 import { RemoteProcess } from './remote_process.ts';
 import type { CallFacts, RecordedCall } from '../../run/recorder.ts';
 import { networkCalls } from './network_calls.ts';
-import { sqliteCalls } from './sqlite/world_calls.ts';
+import { sqliteCalls } from './sqlite_calls.ts';
 
 /** The line of the user's program at which something happened, if it is known. */
 export interface Located {

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';
 import { builtinOf, isBuiltin } from '../builtins.ts';
 import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
-import { bindingsFor, loadAddOn } from '../add_ons.ts';
+import { loadAddOn, simulatedAddOnOf } from '../add_ons.ts';
 import { nodeModulePaths, type Resolver } from './resolve.ts';
 
 /** The object that a program sees as `module`. */
@@ -179,7 +179,8 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
         if (isBuiltin(request)) return builtinOf(process, request);
         throw codedError(Error, 'ERR_UNKNOWN_BUILTIN_MODULE', `No such built-in module: ${request}`);
       }
-      const bindings = request === 'bindings' ? bindingsFor(parent?.filename ?? '') : undefined;
+      // The package `bindings` searches for a compiled add-on, which a simulated one need not have.
+      const bindings = request === 'bindings' ? simulatedAddOnOf(parent?.filename ?? '') : undefined;
       if (bindings !== undefined) return bindings;
       const filename = Module._resolveFilename(request, parent, isMain);
       const cached = Module._cache[filename];

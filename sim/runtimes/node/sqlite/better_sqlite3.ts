@@ -3,6 +3,7 @@
  * unmodified on top of it. Errors have the add-on's types and messages.
  */
 import { msg } from '../../../base/message.ts';
+import { defineAddOn } from '../add_ons.ts';
 import { orUndefined } from '../fs/errors.ts';
 import { FileCalls } from '../fs/requests.ts';
 import { type Callback, current, notSimulatedStub } from '../process.ts';
@@ -520,8 +521,13 @@ class NativeDatabase {
   }
 }
 
+/** Makes the add-on available to the package, also under an alias such as `better-sqlite3-12`. */
+export function installBetterSqlite3(): void {
+  defineAddOn(/\/node_modules\/better-sqlite3(?:-\d+)?\/(?!node_modules\/)|\/better_sqlite3\.node$/, createAddOn);
+}
+
 /** Creates the add-on's exports for one copy of the package. */
-export function createBetterSqlite3AddOn(): object {
+function createAddOn(): object {
   let SqliteError: ErrorClass = Error as unknown as ErrorClass;
   const setErrorConstructor = (Class: ErrorClass): void => void (SqliteError = Class);
   return {

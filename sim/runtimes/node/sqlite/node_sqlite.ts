@@ -633,7 +633,7 @@ const constants = [
 ];
 
 /** Makes `node:sqlite` available to programs. */
-export function installSqlite(): void {
+export function installNodeSqlite(): void {
   defineBuiltin('sqlite', (process) => {
     reach(process, 'sqlite', () => [DatabaseSync, StatementSync, Session]);
     return { DatabaseSync, StatementSync, Session, constants: Object.fromEntries(constants), backup };

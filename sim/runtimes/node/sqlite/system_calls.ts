@@ -3,7 +3,7 @@
  * (os_unix.c) runs on top of them, so journals, syncs of directories and locks work as they do on Linux. Every write
  * and sync is an I/O boundary, so a fault can end the process in the middle of a commit.
  *
- * Each process has its own linear memory, so a shared mapping is a copy of the machine's pages (world_calls.ts).
+ * Each process has its own linear memory, so a shared mapping is a copy of the machine's pages (sqlite_calls.ts).
  * Only one process runs at a time, and SQLite touches the pages only under its locks. It is therefore enough to
  * publish changes before each call on a file, and to fetch those of other processes after each lock.
  */

@@ -27,7 +27,8 @@ import {
   type Turn,
 } from '../process.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
-import { installSqlite } from '../sqlite/node_sqlite.ts';
+import { installBetterSqlite3 } from '../sqlite/better_sqlite3.ts';
+import { installNodeSqlite } from '../sqlite/node_sqlite.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -171,7 +172,8 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   channel.served = createCalls(channel, extensions);
   installInstrumentation();
   installHostAccess();
-  installSqlite();
+  installNodeSqlite();
+  installBetterSqlite3();
   installModules();
   return channel.serve();
 }
