@@ -523,7 +523,10 @@ class NativeDatabase {
 
 /** Makes the add-on available to the package, also under an alias such as `better-sqlite3-12`. */
 export function installBetterSqlite3(): void {
-  defineAddOn(/\/node_modules\/better-sqlite3(?:-\d+)?\/(?!node_modules\/)|\/better_sqlite3\.node$/, createAddOn);
+  defineAddOn(
+    /\/node_modules\/better-sqlite3(?:-\d+)?\/(?!node_modules\/)|\/better_sqlite3\.node$/,
+    createAddOn,
+  );
 }
 
 /** Creates the add-on's exports for one copy of the package. */
