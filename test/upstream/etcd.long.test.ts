@@ -86,13 +86,15 @@ describe.runIf(hasGo)('upstream etcd', () => {
       const watcher = await client.watch().key('greeting').create();
       watcher.on('put', ({ value }) => console.log('seen', value.toString()));
       await client.lease(10).put('greeting').value('hello');
-      console.log((await (await fetch('http://etcd:2379/version')).json()).etcdserver);`;
+      console.log((await (await fetch('http://etcd:2379/version')).json()).etcdserver);
+      const request = { method: 'POST', body: JSON.stringify({ key: btoa('greeting') }) };
+      console.log('gateway', (await (await fetch('http://etcd:2379/v3/kv/range', request)).json()).count);`;
     const { lines, violations } = simulated({ 'app.mjs': program }, (node) => ({
       machines: { etcd: etcd({ version: 'v3.6.18' }), app: node('app.mjs') },
       durationMs: 5000,
     }));
     expect(violations).toEqual([]);
-    expect(lines).toEqual(expect.arrayContaining(['seen hello', '3.6.18']));
+    expect(lines).toEqual(expect.arrayContaining(['seen hello', '3.6.18', 'gateway 1']));
   });
 
   it('is upgraded from 3.5 to 3.6 to 3.7', () => {

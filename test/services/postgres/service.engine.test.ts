@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
+import { processes } from '../../../sim/run/deployment.ts';
 import { unique } from '../../../sim/run/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
@@ -71,6 +72,10 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     expect(() => postgres({ failover: true })).toThrow(/needs a replica/);
     expect(() => postgres({ setup: './absent.sql' })).toThrow(/absent\.sql.*not found/);
     expect(() => firstRow({ settings: { work_mme: 1 } }, 'select')).toThrow(/unrecognized.*"work_mme"/);
+    expect(() => firstRow({ settings: { max_connections: 0 } }, 'select')).toThrow(
+      /valid range.*"max_connections"/,
+    );
+    expect(() => postgres({ settings: { log_error_verbosity: 'verbose' } })).toThrow(/detcd sets itself/);
   });
 
   describe('setup', () => {
@@ -86,7 +91,22 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(sum()).toEqual({ sum: 7 });
     });
 
+    it('gives each file a session of its own, and skips the half of a migration that undoes it', () => {
+      const folder = project({
+        'sql/1_dump.sql': `select pg_catalog.set_config('search_path', '', false);`,
+        'sql/2_table.sql': '-- migrate:up\ncreate table t as select 1 as n;\n-- migrate:down\ndrop table t;',
+      });
+      expect(firstRow({ setup: join(folder, 'sql') }, 'select n from t')).toEqual({ n: 1 });
+    });
+
+    it('rejects the path of a program', () => {
+      const setup = join(project({ 'migrate.ts': 'export {};' }), 'migrate.ts');
+      expect(() => firstRow({ setup }, 'select')).toThrow(/pass node\(/);
+    });
+
     it.for([
+      ['create table t (n int);\nCOPY t FROM stdin;\n1\nx\n\\.\n', /schema\.sql:4: invalid input syntax/],
+      ['PGDMP\0', /schema\.sql is not SQL/],
       ['create table t (\n  n int,\n  m itn\n);', /schema\.sql:3: type "itn" does not exist$/],
       [
         'create table t (n int unique);\n-- rows\ninsert into t\n  values (1), (1);',
@@ -149,6 +169,12 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(() => firstRow({ setup: counter }, sql)).toThrow(UsageError);
     });
 
+    it('reads a replica although the default isolation is serializable', () => {
+      const options = { replicas: 1, settings: { default_transaction_isolation: 'serializable' } };
+      const { result } = observe(options, (db) => db.query('select 1 as n', [], { machine: 'db-2' }));
+      expect(result).toEqual([{ n: 1 }]);
+    });
+
     it('in a check sees unlogged rows, and is not blocked by what a program has locked', () => {
       const { result } = observe(
         { setup: [counter, { sql: 'create unlogged table cache (n integer)' }] },
@@ -158,6 +184,16 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         await client.query('begin; lock counter; update counter set n = 0');`,
       );
       expect(result).toEqual([[{ n: 1 }], [{ n: 52 }]]);
+    });
+
+    it('works if the server shares its machine with a program', () => {
+      const app = inlineProgram(`await sleep(500);
+        await (await open({ host: 'localhost' })).query('update counter set n = 0');`);
+      const scenario = complete({
+        machines: { box: processes({ db: postgres({ setup: counter }), app }) },
+        check: ({ services }) => services.box.db.query('select from counter where n = 0').length === 1,
+      });
+      expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
     });
 
     it('in an invariant sees each commit, and does not change the run', () => {
@@ -225,7 +261,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       'app > db delivered: T2: begin => BEGIN',
       'app > db delivered: T2: select n from counter => n=52',
       'app > db delivered: T2: update counter set n = 53',
-      expect.stringMatching(/^db: T2: app waits for app \(ShareLock on transaction \d+\)$/),
+      expect.stringMatching(/^db: T2 waits for T1 \(ShareLock on transaction \d+\)$/),
       'app > db delivered: T1: commit => COMMIT',
       'db > app delivered: T2: UPDATE 1',
       'app > db delivered: T2: commit => COMMIT',
