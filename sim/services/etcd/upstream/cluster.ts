@@ -52,14 +52,19 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly faultContext: EtcdFaultContext;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
+  private readonly hasPrograms: boolean;
   private readonly calls: CallTraffic;
 
-  /** `versionsOf` returns the versions that a machine can run. It starts with the first. */
+  /**
+   * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells whether
+   * the cluster has other clients than the workload's.
+   */
   constructor(
     shared: SharedWorld,
     injector: FaultInjector,
     options: WorldOptions,
     versionsOf: (machine: number) => readonly string[],
+    hasPrograms: boolean,
   ) {
     const world = new World(shared, options);
     const membership = new Membership(world);
@@ -67,6 +72,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const machines = Array.from({ length: world.machines }, (_, i) => new UpstreamMachine(world, i + 1));
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
+    this.hasPrograms = hasPrograms;
     this.calls = transport.calls;
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
@@ -108,6 +114,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       env: { ETCD_UNSUPPORTED_ARCH: 'wasm' },
       // etcd 3.5 opens a socket for systemd's journal, even if it logs elsewhere.
       optionalFeatures: ['unixgram sockets'],
+      // The JSON gateway connects to its own member's listening address. Only a program can need it.
+      blockedIps: this.hasPrograms ? [] : ['0.0.0.0'],
       // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
       mayFail: true,
       onExit: ({ machine: { number } }, code, crash) => {
