@@ -35,7 +35,7 @@ const subjects: Readonly<Record<string, readonly RegExp[]>> = {
   'figure-8': [/committed/],
   redis: [/primary/, /x = 1/],
   zookeeper: [/no \/x · stale/, /held back/],
-  multiraft: [/locked keys/, /a = 90/],
+  multiraft: [/locked keys/, /\u2026\u2013c\|a\|/, /a ?= ?90/],
   gossip: [/n1 suspect/, /n1 is dead/],
 };
 
@@ -72,7 +72,10 @@ describePage('the picture of a lesson', (stage) => {
           await page.setViewportSize(size);
           const { problems, texts } = await measureLabels(page);
           const name = `${id}-${lang}-${size.width}-${Math.floor(turn / 2) + 1}${turn % 2 === 0 ? 'q' : 'r'}`;
-          const unseen = text.match(/\b[nc]\d\b/g)?.filter((each) => !texts.includes(each)) ?? [];
+          // A name such as "c3" has a label of its own. A value such as "c3.103" is part of one.
+          const isDrawn = (each: string): boolean =>
+            texts.some((label) => (each.includes('.') ? label.includes(each) : label === each));
+          const unseen = text.match(/\b[nc]\d(?:\.\d+)?\b/g)?.filter((each) => !isDrawn(each)) ?? [];
           expect.soft([...problems, ...unseen.map((each) => `not drawn: ${each}`)], name).toEqual([]);
           seen[at]?.push(texts.join('|'));
           if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}.jpg`), quality: 85 });

@@ -164,13 +164,13 @@ describePage('teaching features', (stage) => {
     'records the clip of the documents',
     { timeout: 600_000 },
     async () => {
-      const link = 'scenario=lesson-leaders-die&seed=1&durationMs=7000&stage&t=0';
+      const link = 'scenario=lesson-leader&members=5&seed=1&durationMs=7000&stage&t=0';
       const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
       page.setDefaultTimeout(500_000);
       await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
       await page.getByRole('button', { name: /^Share/ }).click();
-      await page.getByRole('spinbutton', { name: /from second/ }).fill('2.1');
-      await page.getByRole('spinbutton', { name: /to second/ }).fill('4.6');
+      await page.getByRole('spinbutton', { name: /from second/ }).fill('2.2');
+      await page.getByRole('spinbutton', { name: /to second/ }).fill('5.1');
       writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
       await page.close();
     },

@@ -8,9 +8,11 @@ import { liveStart } from '../../viz/live/live_start.ts';
 import { specOfLink } from '../../viz/model/run_link.ts';
 import { translated } from '../../viz/model/text.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
+import { newsAt } from '../../viz/panels/stage.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
+import { modelOf } from './page_model.ts';
 
 /** What a player does: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
@@ -121,4 +123,15 @@ describe('a score', () => {
       expect(scoreOf(challenge, info).status).toBe('other run');
     }
   });
+});
+
+it('the headline of a live run leaves out an expected violation, of which it has only the id', () => {
+  const file = runScenario(
+    requestOf({ scenario: byId('lost-write').scenario, seed: '1', options: { durationMs: 3500 } }),
+  );
+  const verdict = { passed: true, checks: [], violations: [] };
+  const model = modelOf({ ...file, info: { ...file.info, verdict } });
+  const atNs = model.flags.find(({ label }) => label === 'raft/commit-quorum')?.atNs ?? 0;
+  expect(atNs).toBeGreaterThan(0);
+  expect(newsAt(model, atNs, null)).toBe(newsAt(model, atNs - 1, null));
 });

@@ -167,10 +167,16 @@ function drawVotes(
 
 function drawChips(
   { canvas, chipsWidth, chipHeight, radius }: RingFrame,
-  all: readonly Chip[],
+  chips: readonly Chip[],
   centre: Point,
 ): void {
-  const [size, gap] = [chipHeight - 9, 3];
+  const gap = 3;
+  const fits = (some: readonly Chip[], size: number): boolean =>
+    some.reduce((sum, { text }) => sum + canvas.chipWidth(text, size) + gap, -gap) <= chipsWidth + 8;
+  // Tighten the chips before leaving one out.
+  const tight = chips.map((chip) => ({ ...chip, text: chip.text.replace(' = ', '=') }));
+  const isTight = chips.length > 1 && !fits(chips, chipHeight - 9) && fits(tight, 11);
+  const [all, size] = isTight ? [tight, 11] : [chips, chipHeight - 9];
   const widths = all.map(({ text }) => Math.min(chipsWidth, canvas.chipWidth(text, size)));
   const total = (): number => widths.reduce((sum, width) => sum + width + gap, -gap);
   while (widths.length > 1 && total() > chipsWidth + 8) widths.pop();

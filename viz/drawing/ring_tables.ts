@@ -403,20 +403,18 @@ function rangeTable(instant: Instant): Table {
           ...taken.filter((at) => at > first),
         );
         const cell = { ...box, x: box.x + pitch * first, width: Math.max(1, pitch * (last - first) - 4) };
-        const isLocked = locks.length > 0;
         canvas.add('bars', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(isLeader) });
-        if (isLocked)
-          canvas.add('bars', {
-            ...cell,
-            x: cell.x + 6,
-            width: Math.max(1, cell.width - 6),
-            rx: 5,
-            fill: vote,
-          });
-        const text = isLocked ? locks.join(' ') : `${start || '\u2026'}\u2013${end ?? '\u2026'}`;
-        const fill = isLocked ? inkOn(vote) : isLeader ? inkOn(data) : palette.ink;
-        const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
-        canvas.write(text, point, { size, fill, weight: isLocked ? 700 : 500, widthMax: cell.width - 4 });
+        const write = (text: string, { x, width }: Box, fill: string, weight: number): number =>
+          canvas.write(text, { x: x + width / 2, y: middleOf(cell) }, { size, fill, weight, widthMax: width - 4 });
+        // The locked keys take at most half of a range, so that its bounds and its leader stay visible.
+        const locked = locks.join(' ');
+        const width = locked === '' ? 0 : Math.min(cell.width / 2, canvas.chipWidth(locked, size) + 6);
+        const bounds = `${start || '\u2026'}\u2013${end ?? '\u2026'}`;
+        write(bounds, { ...cell, width: cell.width - width }, isLeader ? inkOn(data) : palette.ink, 500);
+        if (locked === '') continue;
+        const lock = { ...cell, x: cell.x + cell.width - width, width };
+        canvas.add('bars', { ...lock, rx: 5, fill: vote });
+        write(locked, lock, inkOn(vote), 700);
       }
     },
   );

@@ -51,7 +51,7 @@ export const readIndex: Lesson = {
   shows: { subjects: ['values', 'reads'], keys: ['x'] },
   runs: [
     { name: 'with the bug', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
-    { name: 'without the bug', scenario: 'bug-local-reads', seed: '3' },
+    { name: 'without the bug', scenario: 'bug-local-reads', seed: '3', durationMs: 3500 },
   ],
   steps: [
     {

@@ -42,6 +42,8 @@ interface LessonRun {
   readonly scenario: string;
   readonly seed: string;
   readonly bugs?: readonly string[];
+  /** Default: the scenario's. Every step must end before it, because the recovery phase has faults of its own. */
+  readonly durationMs?: number;
 }
 
 /**
@@ -395,8 +397,12 @@ export function runAddress({ scenario, seed, bugs }: Lesson['runs'][number], atN
 }
 
 /** Returns the command that reproduces a lesson's run. */
-export function runCommand({ scenario, seed, bugs }: Lesson['runs'][number]): string {
-  return `npx detcd run ${scenario} --seed ${seed}${bugs === undefined ? '' : ` --bug ${bugs.join(',')}`}`;
+export function runCommand({ scenario, seed, bugs, durationMs }: Lesson['runs'][number]): string {
+  return (
+    `npx detcd run ${scenario} --seed ${seed}` +
+    (bugs === undefined ? '' : ` --bug ${bugs.join(',')}`) +
+    (durationMs === undefined ? '' : ` --duration ${durationMs}ms`)
+  );
 }
 
 /**

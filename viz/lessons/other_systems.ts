@@ -205,7 +205,7 @@ const manyGroups: Lesson = {
   summary: 'How a transaction across ranges is decided when its client has failed.',
   shows: { subjects: ['ranges'] },
   runs: [
-    { name: 'with many groups', scenario: 'recorded-multiraft-coordinators', seed: '1' },
+    { name: 'with many groups', scenario: 'recorded-multiraft-coordinators', seed: '1', durationMs: 4500 },
     { name: 'with etcd', scenario: 'lesson-transfer-etcd', seed: '1' },
   ],
   sideBySide: true,

@@ -241,9 +241,8 @@ function forTeachers(): HTMLElement {
 /** Simulates each of a lesson's runs in turn. Throws an Error with a user-facing message. */
 async function loadLesson({ runs }: Lesson, progress: Progress): Promise<readonly RunModel[]> {
   const models: RunModel[] = [];
-  for (const { name, scenario, seed, bugs } of runs) {
+  for (const { name, scenario, seed, ...options } of runs) {
     const report: Progress = (text) => progress(runs.length > 1 ? `${translated(name)}: ${text}` : text);
-    const options = bugs === undefined ? {} : { bugs };
     // Use one worker at a time. A second would not be faster on a small machine.
     models.push(await simulateWithViews({ scenario, seed, options }, report)); // oxlint-disable-line no-await-in-loop
   }

@@ -91,7 +91,7 @@ export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | nul
     return t`The machines start`;
   }
   const flag = model.flags.findLast(
-    (each) => each.atNs <= atNs && (step === undefined || concerns(model, step, each)),
+    (each) => each.atNs <= atNs && !isBareId(each) && (step === undefined || concerns(model, step, each)),
   );
   // The long description of a crash says what happened to the disk, which is a lesson of its own.
   const description =
@@ -107,6 +107,11 @@ export function newsAt(model: RunModel, atNs: number, plain: BeginnerLevel | nul
   return event > (flag?.event ?? -1)
     ? describeTraceEvent(model, event)
     : translatedMessage(description) || translated(flag?.label ?? translatable('The machines start.'));
+}
+
+/** Whether a flag is an expected violation of a live run, which has only its id until the run is checked. */
+function isBareId({ kind, label }: Flag): boolean {
+  return kind === 'note' && /^[\w-]+\/[\w-]+$/.test(label);
 }
 
 /** Whether a flag belongs in a step's headline. A fault of a client that the step is not about does not. */

@@ -12,10 +12,10 @@ const made = new Map<Lesson['runs'], readonly RunModel[]>();
 export function simulateRuns({ runs }: Lesson): readonly RunModel[] {
   const models =
     made.get(runs) ??
-    runs.map(({ scenario: name, seed, bugs = [] }) => {
+    runs.map(({ scenario: name, seed, bugs = [], ...options }) => {
       const scenario = findScenario(name);
       if (scenario === undefined) throw new Error(`there is no scenario ${name}`);
-      const { file, views } = runWithViews({ scenario, seed, bugs: bugs.filter(isBugId) });
+      const { file, views } = runWithViews({ scenario, seed, ...options, bugs: bugs.filter(isBugId) });
       return { ...modelOf(file), views: new ViewHistory(views) };
     });
   made.set(runs, models);
