@@ -78,20 +78,20 @@ export class MemberPicture {
   }
 
   private places(): Map<string | undefined, DOMRect> {
-    return new Map(this.items().map((item) => [item.dataset['key'], item.getBoundingClientRect()]));
+    return new Map(this.items().map((element) => [element.dataset['key'], element.getBoundingClientRect()]));
   }
 
   private animate(oldPlaces: ReadonlyMap<string | undefined, DOMRect>): void {
     const places = this.places();
-    for (const item of this.items()) {
-      const { key, from } = item.dataset;
+    for (const element of this.items()) {
+      const { key, from } = element.dataset;
       const place = places.get(key) as DOMRect;
       const origin = oldPlaces.get(key) ?? oldPlaces.get(from) ?? places.get(from);
       const [x, y] = origin === undefined ? [0, 0] : [origin.left - place.left, origin.top - place.top];
       const timing = { duration: flightMs, easing: 'cubic-bezier(0.3, 0, 0.2, 1)' };
-      if (origin === undefined) item.animate({ scale: [0.6, 1] }, timing);
+      if (origin === undefined) element.animate({ scale: [0.6, 1] }, timing);
       else if (Math.abs(x) + Math.abs(y) > 1)
-        item.animate({ translate: [`${x}px ${y}px`, '0 0'], zIndex: [2, 2] }, timing);
+        element.animate({ translate: [`${x}px ${y}px`, '0 0'], zIndex: [2, 2] }, timing);
     }
   }
 }

@@ -13,7 +13,7 @@ import {
   type Lesson,
   nsOf,
   onItsLane,
-  operationOf,
+  type operationOf,
   type Scene,
   thereafter,
 } from './lesson.ts';

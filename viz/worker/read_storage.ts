@@ -175,7 +175,7 @@ function walkFile(bytes: Uint8Array): DatabaseFile {
     pages.set(id, page);
     return page;
   };
-  for (const [id, isUsed] of walkPages(meta, (id) => source.fromFile(id)).entries())
+  for (const [id, isUsed] of walkPages(meta, (page) => source.fromFile(page)).entries())
     if (isUsed === 1) add(id, 'other');
   for (let id = 0; id < firstDataPage; id++) pages.set(id, metaPage(bytes, id, pageBytes));
   const addTree = (id: number, kind?: PageView['kind']): PageView[] => {
@@ -269,7 +269,8 @@ export function readBackend(
   );
   const unsynced: PageView[] = [];
   const pageOfRevision = new Map(cached.pageOfRevision);
-  for (let id = 0; pageBytes > 0 && (id + 1) * pageBytes <= cachedBytes.length; id++) {
+  const cachedPages = pageBytes === 0 ? 0 : Math.floor(cachedBytes.length / pageBytes);
+  for (let id = 0; id < cachedPages; id++) {
     const start = id * pageBytes;
     const bytes = cachedBytes.subarray(start, start + pageBytes);
     if (!written.has(start) && bytes.every((byte, at) => byte === durableBytes[start + at])) continue;

@@ -22,8 +22,7 @@ describe('the recording of a member', () => {
   it('follows a put to the disk and a read through ReadIndex', () => {
     expect(kindsOf(leader).filter((kind) => kind !== 'acknowledged')).toEqual([
       'start',
-      ...[
-        'request',
+      'request',
         'append',
         'replicate',
         'walWrite',
@@ -32,9 +31,8 @@ describe('the recording of a member', () => {
         'commit',
         'store',
         'response',
-      ],
-      ...['walWrite', 'pagesWrite', 'metaWrite', 'metaSynced'],
-      ...['request', 'readIndex', 'readConfirmed', 'lookup', 'response'],
+      'walWrite', 'pagesWrite', 'metaWrite', 'metaSynced',
+      'request', 'readIndex', 'readConfirmed', 'lookup', 'response',
     ]);
   });
 
