@@ -180,7 +180,14 @@ function createRequiringModule(program: string, scratch: string): Target {
   const env = { GOWORK: 'off' };
   mkdirSync(directory);
   runGo(['mod', 'init', 'detcd'], directory, env);
-  runGo(['get', program], directory, env);
+  try {
+    runGo(['get', program], directory, env);
+  } catch (error) {
+    if (!(error instanceof GoCommandError)) throw error;
+    const problem =
+      'cannot be downloaded. Check that this version exists, and that Go reaches its module proxy';
+    throw new UsageError(describeFailure(program, error.message, problem));
+  }
   return {
     directory,
     package: program.slice(0, program.indexOf('@')),
@@ -275,11 +282,11 @@ function writeOverlay(
   return file;
 }
 
-function describeFailure(program: string, output: string): string {
+function describeFailure(program: string, output: string, problem = 'does not build'): string {
   const lines = output.split('\n').filter((line) => !line.startsWith('go: downloading'));
   const isPlatform = /undefined: (?:syscall|unix)\.|build constraints exclude all Go files/.test(output);
   return [
-    `${program} does not build:`,
+    `${program} ${problem}:`,
     ...lines.slice(0, errorLinesMax).map((line) => `  ${line}`),
     ...(lines.length > errorLinesMax ? [`  and ${lines.length - errorLinesMax} more lines`] : []),
     ...(isPlatform
