@@ -72,8 +72,8 @@ export const preempt = fault('preempt', {
         oneIn,
         when:
           afterNs === 0
-            ? msg('fault/preempt-during', 'during {during}', { during })
-            : msg('fault/preempt-later', 'during {during} from {after} later', {
+            ? msg('fault/preempt-during', 'for at most {during}', { during })
+            : msg('fault/preempt-later', 'after {after} and for at most {during}', {
                 during,
                 after: formatShortDuration(afterNs),
               }),
