@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { type Challenge, challengeAddress, challenges, scoreOf } from '../../viz/challenges/challenges.ts';
+import { type Challenge, challengeAddress, challenges, countedFaults, scoreOf } from '../../viz/challenges/challenges.ts';
 import { attemptSpec, solutionAddress } from '../../viz/page/challenge_pages.ts';
 import { actsOn, shapeOf, type Target } from '../../viz/live/acts.ts';
 import { liveStart } from '../../viz/live/live_start.ts';
@@ -103,6 +104,44 @@ describe('a score', () => {
       status: 'over budget',
       faults: 3,
     });
+  });
+
+  it('is not given for one fault that cuts every link', () => {
+    const challenge = byId('no-leader');
+    const [atNs, all] = [4e9, [1, 2, 3, 4, 5]];
+    const rates = { lossPer10k: 0, duplicatePer10k: 0, reorderPer10k: 0 };
+    const faults: ScheduledFault[] = [
+      { atNs, kind: 'links', ...rates, delayMinNs: 9e9, delayMeanNs: 0 },
+      { atNs, kind: 'partition', from: all, to: all },
+    ];
+    for (const fault of faults) {
+      const options = { durationMs: 14_000 };
+      const info = finished({ scenario: challenge.scenario, seed: '1', options, faultSchedule: [fault] });
+      expect(scoreOf(challenge, info)).toMatchObject({ status: 'forbidden fault' });
+    }
+  });
+
+  it('counts a slow network or disk, but not its repair', () => {
+    const challenge = byId('stale-read');
+    const moves: Move[] = [
+      ['cluster', 'slow'],
+      ['cluster', 'usual'],
+      ['n1', 'slow-20'],
+      ['n1', 'disk-usual'],
+    ];
+    expect(countedFaults(challenge, attempt(challenge, moves).faultSchedule)).toMatchObject([
+      [{ kind: 'links' }],
+      [{ kind: 'disk', syncMinNs: 10_000_000 }],
+    ]);
+  });
+
+  it('counts unrelated partitions of one instant, and a stall that poses as fsync being off', () => {
+    const schedule: ScheduledFault[] = [
+      { atNs: 4e9, kind: 'partition', from: [1], to: [2] },
+      { atNs: 4e9, kind: 'partition', from: [3], to: [1] },
+      { atNs: 4e9, kind: 'disk', member: 1, syncMinNs: 9e9, syncMeanNs: 0, lyingSync: true },
+    ];
+    expect(countedFaults(byId('lost-write'), schedule)).toHaveLength(3);
   });
 
   it('is not given for a request by hand', () => {

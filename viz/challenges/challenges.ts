@@ -7,6 +7,7 @@ import { isAnnotation, type ScheduledFault } from '../../sim/faults/schedule.ts'
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import { defaultDiskLatency } from '../../sim/world/disk/faults.ts';
 import { translatable } from '../model/text.ts';
 
 export interface Challenge {
@@ -163,25 +164,68 @@ const forbiddenKinds: ReadonlySet<string> = new Set([
   'atlas',
 ]);
 
-function isGiven({ isFsyncOff }: Challenge, fault: ScheduledFault): boolean {
-  return isFsyncOff === true && (fault.kind === 'atlas' || (fault.kind === 'disk' && fault.lyingSync));
+/** Returns the id of the entry of the cluster's menu that injects exactly this `links` fault. */
+function menuEntryOf(fault: ScheduledFault): string | undefined {
+  const values = new Map<string, unknown>(Object.entries(fault));
+  return builtInFaults
+    .menu({ kind: 'cluster' })
+    .find(({ action }) => Object.entries(action).every(([name, value]) => values.get(name) === value))?.id;
+}
+
+/** Whether a fault changes the rules, or cuts the cluster into more than two sides at once. */
+function isForbidden(fault: ScheduledFault): boolean {
+  switch (fault.kind) {
+    case 'links':
+      return menuEntryOf(fault) === undefined;
+    case 'partition':
+    case 'hold':
+    case 'clog':
+    case 'link':
+      return fault.from.some((endpoint) => fault.to.includes(endpoint));
+    default:
+      return forbiddenKinds.has(fault.kind);
+  }
+}
+
+/** Whether a fault costs nothing: it is a repair, or the scenario itself injects it. */
+function isFree({ isFsyncOff = false }: Challenge, fault: ScheduledFault): boolean {
+  switch (fault.kind) {
+    case 'atlas':
+      return isFsyncOff;
+    // These two kinds set latencies, so they are repairs only if they set ordinary ones.
+    case 'links':
+      return menuEntryOf(fault) === 'usual';
+    case 'disk':
+      return (
+        (isFsyncOff || !fault.lyingSync) &&
+        fault.syncMinNs <= defaultDiskLatency.syncMinNs &&
+        fault.syncMeanNs <= defaultDiskLatency.syncMeanNs
+      );
+    default:
+      return isAnnotation(fault) || builtInFaults.isRepair(fault);
+  }
+}
+
+function isOtherDirection(first: ScheduledFault | undefined, second: ScheduledFault): boolean {
+  return (
+    first?.kind === 'partition' &&
+    second.kind === 'partition' &&
+    first.atNs === second.atNs &&
+    first.from.join() === second.to.join() &&
+    first.to.join() === second.from.join()
+  );
 }
 
 /**
  * Groups the player's faults as they count against the budget. Repairs are free. A partition consists of one
- * fault per direction, so the partitions of one instant count as one.
+ * fault per direction, so two that mirror each other at one instant count as one.
  */
 export function countedFaults(challenge: Challenge, schedule: readonly ScheduledFault[]): ScheduledFault[][] {
   const groups: ScheduledFault[][] = [];
   for (const fault of schedule) {
-    if (isAnnotation(fault) || builtInFaults.isRepair(fault) || isGiven(challenge, fault)) continue;
+    if (isFree(challenge, fault)) continue;
     const last = groups.at(-1);
-    const isOtherDirection =
-      last?.length === 1 &&
-      fault.kind === 'partition' &&
-      last[0]?.kind === 'partition' &&
-      last[0].atNs === fault.atNs;
-    if (isOtherDirection) last.push(fault);
+    if (last?.length === 1 && isOtherDirection(last[0], fault)) last.push(fault);
     else groups.push([fault]);
   }
   return groups;
@@ -202,11 +246,11 @@ export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule
     options.members === challenge.members &&
     options.clients === challenge.clients &&
     options.bugs.join() === challenge.bugs.join() &&
-    options.load === undefined &&
+    [options.load, options.source, options.etcd, options.imported].every((each) => each === undefined) &&
     Object.keys(options.knobs ?? {}).length === 0;
   if (!isSameRun) return { status: 'other run' };
   const counted = countedFaults(challenge, faultSchedule);
-  const fault = counted.flat().find(({ kind }) => forbiddenKinds.has(kind));
+  const fault = counted.flat().find(isForbidden);
   if (fault !== undefined) return { status: 'forbidden fault', fault };
   const faults = counted.length;
   // With lying disks etcd guarantees nothing, so the checkers list what they find as expected.

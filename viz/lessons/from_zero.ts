@@ -434,7 +434,7 @@ const majority: Lesson = {
       },
       reveal: copied(3, 5),
       answer:
-        'A change that a majority has stored is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That is why the sides never accept conflicting changes, which is called a *split brain*.',
+        'Once a client has received “done”, its change is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That prevents a *split brain*, in which two sides accept conflicting changes.',
       assert: {
         claim: 'c2 received “done” for x = 3. All five have 3 now, and no copy was ever 2.',
         holds: ({ run, at, shown }) => {

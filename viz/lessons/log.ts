@@ -273,7 +273,7 @@ export const fsyncLoss: Lesson = {
       text: ({ run, at }) =>
         t`${laneNameAt(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        prompt: 'What does it find when it restarts?',
+        prompt: 'What is it sure to find when it restarts?',
         choices: [
           'Everything that it had acknowledged',
           'Only what a completed fsync had covered',
@@ -461,6 +461,9 @@ export const figure8: Lesson = {
     {
       title: 'The second leader returns',
       waits: 'it to be elected once more',
+      terms: [
+        'A member votes only for a candidate whose log is at least as *up to date* as its own. The log whose last entry has the higher term is more up to date. With equal terms, the longer log is.',
+      ],
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>

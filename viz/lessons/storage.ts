@@ -154,7 +154,7 @@ export const writeAheadLog: Lesson = {
       camera,
       text: 'Next, c1 sends put x = 3, and n1 writes it to the WAL as entry 15. The power fails before n1 calls fsync.',
       question: {
-        prompt: 'Where does the log end after the restart?',
+        prompt: 'At worst, where does the log end after the restart?',
         choices: [
           'At entry 15, because the write had succeeded',
           'At entry 14, the last one that was synced',

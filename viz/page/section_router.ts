@@ -83,7 +83,8 @@ export class SectionRouter {
   guide(parts: RunParts, address: URL): void {
     const params = linkParams(address);
     const bug = params.get('bug');
-    const challenge = challenges.find(({ id }) => id === params.get('challenge'));
+    // A trace file states its own verdict, so only a run that this page has simulated may be scored.
+    const challenge = challenges.find(({ id }) => id === params.get('challenge') && !params.has('trace'));
     if (this.player !== null && params.get('lesson') === this.player.lesson.id) this.player.attach(parts);
     else if (challenge !== undefined) attachChallenge(parts, challenge);
     else if (bug !== null) {

@@ -215,12 +215,12 @@ const majority: StatementChecks[] = [
     'c2 has sent put x = 3 to the new leader, and has received “done”.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
     'Now the network is repaired.': (w) => w.is(w.at, 'fault', heal),
-    'A change that a majority has stored is never lost.': (w) => [
+    'Once a client has received “done”, its change is never lost.': (w) => [
       w.holding(3).length === 3,
       w.holding(3, w.shown).length === 5,
     ],
     'Five machines cannot form two groups of three, so only one side can accept changes.': general,
-    'That is why the sides never accept conflicting changes, which is called a *split brain*.': general,
+    'That prevents a *split brain*, in which two sides accept conflicting changes.': general,
   },
   {
     'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow.':
@@ -784,7 +784,7 @@ const snapshot: StatementChecks[] = [
     '{} has just saved a snapshot of its whole state as of entry {}.': (w, it, index) =>
       w.is(w.at, `${it} snapshotSaved index=${index}`),
     'A log that only grows eventually fills the disk.': general,
-    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in its log (etcd’s defaults are 100,000 and 5,000).':
+    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in its log (etcd 3.5’s defaults are 100,000 and 5,000).':
       (w) => [savedAt(w, w.shown) - savedAt(w, w.at) === 21, kept(w) === 5],
     'The next snapshot is at {}: the entries up to {} are then discarded.': (w, index, gone) => [
       savedAt(w, w.shown) === number(index),
