@@ -7,7 +7,6 @@ import { isAnnotation, type ScheduledFault } from '../../sim/faults/schedule.ts'
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { defaultDiskLatency } from '../../sim/world/disk/faults.ts';
 import { translatable } from '../model/text.ts';
 
 export interface Challenge {
@@ -187,6 +186,9 @@ function isForbidden(fault: ScheduledFault): boolean {
   }
 }
 
+/** The mean fsync latency of a disk without a fault. */
+const ordinarySyncNs = 2_000_000;
+
 /** Whether a fault costs nothing: it is a repair, or the scenario itself injects it. */
 function isFree({ isFsyncOff = false }: Challenge, fault: ScheduledFault): boolean {
   switch (fault.kind) {
@@ -196,11 +198,7 @@ function isFree({ isFsyncOff = false }: Challenge, fault: ScheduledFault): boole
     case 'links':
       return menuEntryOf(fault) === 'usual';
     case 'disk':
-      return (
-        (isFsyncOff || !fault.lyingSync) &&
-        fault.syncMinNs <= defaultDiskLatency.syncMinNs &&
-        fault.syncMeanNs <= defaultDiskLatency.syncMeanNs
-      );
+      return (isFsyncOff || !fault.lyingSync) && fault.syncMinNs + fault.syncMeanNs <= ordinarySyncNs;
     default:
       return isAnnotation(fault) || builtInFaults.isRepair(fault);
   }
