@@ -2,7 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { type Challenge, challengeAddress, challenges, countedFaults, scoreOf } from '../../viz/challenges/challenges.ts';
+import {
+  type Challenge,
+  challengeAddress,
+  challenges,
+  countedFaults,
+  scoreOf,
+} from '../../viz/challenges/challenges.ts';
 import { attemptSpec, solutionAddress } from '../../viz/page/challenge_pages.ts';
 import { actsOn, shapeOf, type Target } from '../../viz/live/acts.ts';
 import { liveStart } from '../../viz/live/live_start.ts';
