@@ -189,14 +189,14 @@ export class RingCanvas {
       'stroke-linejoin': 'round',
       'text-anchor': 'middle',
     });
-    Object.entries(layerTags).forEach(([layer, tag], at) => {
+    for (const [at, [layer, tag]] of Object.entries(layerTags).entries()) {
       const group = element.children[at] ?? element.appendChild(svg('g', { class: `ring-${layer}` }));
       const shapes = this.shapes.get(layer as Layer) ?? [];
       const children = [...group.children];
       const elements = tag === 'text' ? matchByPosition(children, shapes) : children;
       shapes.forEach((shape, index) => assign(elements[index] ?? group.appendChild(svg(tag, {})), shape));
       for (const unused of elements.slice(shapes.length)) unused?.remove();
-    });
+    }
   }
 }
 

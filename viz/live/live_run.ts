@@ -10,7 +10,7 @@ import { columnsOf } from '../model/build_columns.ts';
 import { modelOfColumns, type RunModel } from '../model/run_model.ts';
 import { workerClass } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
-import { ViewHistory } from '../model/views.ts';
+import { ViewHistory } from '../model/view_history.ts';
 import type {
   ForkPoint,
   LiveState,

@@ -10,7 +10,7 @@ import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
-import type { ViewHistory } from './views.ts';
+import type { ViewHistory } from './view_history.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { isEtcdMember, isMachine } from './lanes.ts';
 

@@ -6,7 +6,7 @@ import { readRunFile } from './read_run_file.ts';
 import type { RunModel } from './run_model.ts';
 import { callWorker, specOf, workerClass } from './run_source.ts';
 import { t } from './text.ts';
-import { ViewHistory } from './views.ts';
+import { ViewHistory } from './view_history.ts';
 import type { RunSpec } from './worker_protocol.ts';
 
 /** Returns the run's model, with `views`. Throws an Error with a user-facing message. */

@@ -4,46 +4,12 @@
  * trace.
  */
 import type { Lane } from '../../sim/base/lane.ts';
-import type { Countdown, LogView, MachineView, ViewSample } from '../../sim/trace/machine_view.ts';
+import type { Countdown, LogView, MachineView } from '../../sim/trace/machine_view.ts';
 import { raftLogAt } from './disk.ts';
 import { isEtcdMember } from './lanes.ts';
 import { memberStateAt } from './members.ts';
 import type { RunModel } from './run_model.ts';
 import { lowerBound } from './trace.ts';
-
-/** The samples of all machines. It only grows, so the models of a live run share one. */
-export class ViewHistory {
-  /** The longest election timeout so far. All timers are drawn on this scale, so that they can be compared. */
-  longestTimerMs = 1;
-  private readonly byLane = new Map<number, ViewSample[]>();
-
-  constructor(samples: readonly ViewSample[] = []) {
-    this.append(samples);
-  }
-
-  append(samples: readonly ViewSample[]): void {
-    for (const sample of samples) {
-      const own = this.byLane.get(sample.lane) ?? [];
-      this.byLane.set(sample.lane, own);
-      own.push(sample);
-      const { timer } = sample.view;
-      if (timer !== undefined)
-        this.longestTimerMs = Math.max(this.longestTimerMs, timer.endMs - timer.startMs);
-    }
-  }
-
-  /** Returns a machine's last sample up to and including `atNs`. */
-  at(lane: number, atNs: number): ViewSample | undefined {
-    const own = this.byLane.get(lane) ?? [];
-    let [low, high] = [0, own.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((own[middle] as ViewSample).atNs <= atNs) low = middle + 1;
-      else high = middle;
-    }
-    return own[low - 1];
-  }
-}
 
 /** Returns how much of a machine's timer is left at `atNs`. */
 export function remainingMs({ views }: RunModel, lane: number, { endMs }: Countdown, atNs: number): number {

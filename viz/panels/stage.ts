@@ -28,7 +28,7 @@ import { linkParams } from '../model/run_source.ts';
 import { replayViews } from '../model/simulate_views.ts';
 import { translatable, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
-import type { ViewHistory } from '../model/views.ts';
+import type { ViewHistory } from '../model/view_history.ts';
 import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */

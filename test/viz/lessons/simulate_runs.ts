@@ -1,7 +1,7 @@
 import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import type { Lesson } from '../../../viz/lessons/lesson.ts';
-import { ViewHistory } from '../../../viz/model/views.ts';
+import { ViewHistory } from '../../../viz/model/view_history.ts';
 import { runWithViews } from '../../../viz/worker/requests.ts';
 import { modelOf } from '../page_model.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
