@@ -42,6 +42,9 @@ async function view(
   path: string | undefined,
   { port = 0, open, host }: { port?: number; open: boolean; host?: string | true },
 ): Promise<number> {
+  // In `view --host FILE`, the parser takes the file for the address.
+  if (path === undefined && typeof host === 'string' && existsSync(host))
+    return view(host, { port, open, host: true });
   if (path !== undefined && !existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
   const content =
     path === undefined

@@ -7,8 +7,8 @@ import { posix } from 'node:path';
 import { Marked } from 'marked';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 
-/** No segment starts with a dot, so a path cannot leave the package. */
-const allowedPath = /^(?:\/(?!node_modules\b|runs\b)\w[\w.-]*)+\/?$/;
+/** No segment starts with a dot, so a path cannot leave the package. A file system may ignore case. */
+const allowedPath = /^(?:\/(?!node_modules\b|runs\b)\w[\w.-]*)+\/?$/i;
 
 const style = `
   :root { color-scheme: light dark; --line: #8884; }

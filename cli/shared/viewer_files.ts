@@ -7,9 +7,11 @@ import { packageRoot } from '../../core/serve/config/package_root.ts';
 
 export const viewerFolder = fileURLToPath(new URL('dist/viz', packageRoot));
 
+const docsPaths = /^\/(?:(?:docs|examples)(?:\/|$)|(?:README|CHANGELOG|CONTRIBUTING)\.md$)/;
+
 /** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
-  if (/^\/(?:docs\/|examples\b|[A-Z]+\.md$)/.test(path))
+  if (docsPaths.test(path))
     return (await import('./docs_pages.ts')).readDocsFile(path);
   return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
     ? readFile(join(viewerFolder, path)).catch(() => null)
@@ -28,7 +30,7 @@ const contentTypes: Readonly<Record<string, string>> = {
 
 export function headersOf(path: string): OutgoingHttpHeaders {
   // The docs, and the examples' sources, are served as HTML.
-  const isPage = path.endsWith('.md') || /^\/examples\b/.test(path);
+  const isPage = docsPaths.test(path) && !/\.(?:png|gif)$/.test(path);
   return {
     'content-type': contentTypes[isPage ? '.html' : extname(path)] ?? 'application/octet-stream',
     'x-content-type-options': 'nosniff',

@@ -34,6 +34,12 @@ it('rejects an address of another computer', () => {
   expect(stderr).toContain('--host 203.0.113.7: not an address of this computer');
 });
 
+it('takes a file after --host for the file, not for the address', () => {
+  const file = join(root, 'docs');
+  const { stderr } = spawnSync(process.execPath, [bin, 'view', '--host', file], { encoding: 'utf8' });
+  expect(stderr).not.toContain('not an address');
+});
+
 it('serves every page of the docs that the start page links to', async () => {
   const source = readFileSync(join(root, 'viz/page/start_page.ts'), 'utf8');
   const paths = [...source.matchAll(/docsLink\('([^']+)'/g)].map(([, page]) => `/docs/${page}.html`);
@@ -46,7 +52,8 @@ it('renders Markdown with the anchors that links use, and serves pictures and ex
   expect(String(await readViewerFile('/docs/reference/faults.md'))).toContain('<h2 id="io-boundaries">');
   expect((await readViewerFile('/docs/report.png'))?.subarray(1, 4).toString()).toBe('PNG');
   expect(String(await readViewerFile('/examples/retries'))).toContain('href="retries/retries.test.ts"');
-  expect(headersOf('/README.md')['content-type']).toContain('text/html');
+  for (const path of ['/README.md', '/docs/concepts'])
+    expect(headersOf(path)['content-type']).toContain('text/html');
 });
 
 it.each([

@@ -1,9 +1,8 @@
 // `npm run site [-- --base /PATH/]`: builds a static site in dist/site, with the docs (VitePress), the API
 // reference (TypeDoc), the package's tarball, and the viewer as its home page. docs/README.md is the table of
-// contents. A dead
-// link, an undocumented export or an unexported type fails the build.
+// contents. A dead link, an undocumented export or an unexported type fails the build.
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fail, install, root, run, shell } from '../setup.mjs';
 
@@ -31,21 +30,13 @@ function copyDocuments() {
   ))
     write(
       path === 'README.md' ? 'overview.md' : path.replace('README', 'index'),
-      read(root, path).replaceAll(
+      read(root, path).replaceAll(/\]\((?:\.\.\/)*examples(?=\))/g, '$&/index.md').replaceAll(
         /\]\(([^)]*README\.md)/g,
         (_, target) =>
           `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
       ),
     );
   write('examples/index.md', read(root, 'examples/README.md') + exampleSources());
-  write('overview.md', read(pages, 'overview.md').replace('](examples)', '](examples/index.md)'));
-  write(
-    'docs/tutorials/test-your-service.md',
-    read(pages, 'docs/tutorials/test-your-service.md').replace(
-      '](../../examples)',
-      '](../../examples/index.md)',
-    ),
-  );
 }
 
 /** Returns the examples' source files as Markdown, because the site's readers may not have the repository. */
@@ -55,10 +46,10 @@ function exampleSources() {
   );
   return folders
     .map((name) => {
-      const files = readdirSync(join(root, 'examples', name)).filter((file) => /\.(?:[jt]s|go)$/.test(file));
+      const files = readdirSync(join(root, 'examples', name)).filter((file) => /\.(?:[jt]s|go|sql)$/.test(file));
       const blocks = files.map(
         (file) =>
-          `\`\`\`${file.endsWith('.go') ? 'go' : 'ts'} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
+          `\`\`\`${extname(file).slice(1)} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
       );
       return `\n## ${name}\n\n::: code-group\n${blocks.join('')}:::\n`;
     })

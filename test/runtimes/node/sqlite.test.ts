@@ -99,6 +99,18 @@ describe.each(['wal', 'delete'])('two processes with journal_mode = %s', (mode) 
   });
 });
 
+it("reads another process's commit while a second connection holds the same read lock", () => {
+  const { lines } = simulated({
+    'app.cjs': `${opening('pragma journal_mode = wal')}
+      if (process.send) db.exec('insert into t values (null, 0)'), process.exit();
+      const other = new DatabaseSync('/data/app.db');
+      count();
+      other.exec('begin; select * from t');
+      require('node:child_process').fork(__filename).on('exit', () => console.log(count()));`,
+  });
+  expect(lines).toEqual(['1']);
+});
+
 it('waits for a lock in virtual time in a worker thread', () => {
   const { lines } = simulated({
     'app.cjs': `${opening('', 5000)}

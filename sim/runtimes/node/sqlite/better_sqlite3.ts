@@ -24,7 +24,7 @@ type RowMode = 'flat' | 'pluck' | 'expand' | 'raw';
 /** The value of a `safeIntegers` argument that stands for the database's default. */
 const inherited = 2;
 const busyMessage = 'This database connection is busy executing a query';
-const onlyComments = /^(?:[\s;]|--[^\n]*|\/\*[^]*?(?:\*\/|$))*$/;
+const commentsAndSeparators = /[\s;]+|--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;
 
 function fromSql(value: SqlValue, safeIntegers: boolean): unknown {
   if (typeof value === 'bigint') return safeIntegers ? value : Number(value);
@@ -400,7 +400,7 @@ class NativeDatabase {
     if (/^\s*pragma\b/i.test(sql)) state.applyDefaultSynchronous(sql);
     const { statement, rest } = state.connection.prepare(sql);
     if (statement === null) throw new RangeError('The supplied SQL string contains no statements');
-    if (!onlyComments.test(rest)) {
+    if (rest.replaceAll(commentsAndSeparators, '') !== '') {
       statement.finalize();
       throw new RangeError('The supplied SQL string contains more than one statement');
     }

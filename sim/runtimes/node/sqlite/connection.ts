@@ -195,25 +195,38 @@ export class Connection {
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
     const { engine } = this;
     const text = engine.allocate(sql);
-    const status = engine.call('prepare_v2', this.handle, text, -1, engine.output, engine.output + 4);
-    const handle = engine.heap.readInt(engine.output);
-    const rest =
-      status === Status.ok ? (engine.heap.readString(engine.heap.readInt(engine.output + 4)) ?? '') : '';
-    engine.call('free', text);
-    this.check(status);
-    return { statement: handle === 0 ? null : new Statement(this, handle), rest };
+    try {
+      const { statement, end } = this.compile(text);
+      return { statement, rest: engine.heap.readString(end) ?? '' };
+    } finally {
+      engine.call('free', text);
+    }
   }
 
   /** Runs every statement of `sql`, and calls `before` ahead of each. */
   exec(sql: string, before?: (statement: Statement) => void): void {
-    for (let next = this.prepare(sql); next.statement !== null; next = this.prepare(next.rest)) {
-      try {
-        before?.(next.statement);
-        next.statement.run();
-      } finally {
-        next.statement.finalize();
+    const text = this.engine.allocate(sql);
+    try {
+      for (let next = this.compile(text); next.statement !== null; next = this.compile(next.end)) {
+        try {
+          before?.(next.statement);
+          next.statement.run();
+        } finally {
+          next.statement.finalize();
+        }
       }
+    } finally {
+      this.engine.call('free', text);
     }
+  }
+
+  /** Compiles the statement at an address. `end` is the address after it. */
+  private compile(text: number): { readonly statement: Statement | null; readonly end: number } {
+    const { engine } = this;
+    engine.system.refreshMappings();
+    this.check(engine.call('prepare_v2', this.handle, text, -1, engine.output, engine.output + 4));
+    const [handle, end] = [engine.heap.readInt(engine.output), engine.heap.readInt(engine.output + 4)];
+    return { statement: handle === 0 ? null : new Statement(this, handle), end };
   }
 
   serialize(schema: string): Uint8Array {
@@ -428,6 +441,7 @@ export class Statement {
 
   private begin(): Execution {
     const [key, sql] = [++lastKey, this.expandedSql.replace(/^[\s;]+/, '').slice(0, tracedLengthMax)];
+    this.engine.system.refreshMappings();
     this.engine.process.system.send.beginStatement(key, this.connection.key, sql);
     return { key, sql, changesBefore: this.totalChanges(), rows: [], rowCount: 0 };
   }

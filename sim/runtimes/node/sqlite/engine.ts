@@ -48,6 +48,7 @@ export class Engine {
   readonly heap = new Heap(new Memory(memoryLimits));
   /** The address of 16 bytes for output parameters. Read them before the next call. */
   readonly output: number;
+  readonly system: SqliteSystemCalls;
   private readonly exports: Record<string, unknown>;
 
   constructor(process: NodeProcess) {
@@ -58,6 +59,7 @@ export class Engine {
     const system = new SqliteSystemCalls(process, this.heap, {
       allocateAligned: (...args) => this.invoke('emscripten_builtin_memalign', args) as number,
     });
+    this.system = system;
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module, name, kind } of Module.imports(compiled))
       (imports[module] ??= {})[name] = kind === 'memory' ? this.heap.memory : system.importOf(module, name);

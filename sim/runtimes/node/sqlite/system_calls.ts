@@ -5,7 +5,8 @@
  *
  * Each process has its own linear memory, so a shared mapping is a copy of the machine's pages (sqlite_calls.ts).
  * Only one process runs at a time, and SQLite touches the pages only under its locks. It is therefore enough to
- * publish changes before each call on a file, and to fetch those of other processes after each lock.
+ * publish changes before each call on a file, and to fetch those of other processes after each lock. A connection
+ * makes no system call for a lock that another one of its process holds, so each statement also starts with a fetch.
  */
 import { msg } from '../../../base/message.ts';
 import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
@@ -104,6 +105,12 @@ export class SqliteSystemCalls {
         return sign * errnoOf(codeOf(error));
       }
     };
+  }
+
+  /** Brings the shared mappings up to date. */
+  refreshMappings(): void {
+    this.publishMappings();
+    this.fetchMappings();
   }
 
   /** The `xSleep` of SQLite's VFS, which its busy handler calls between two attempts to get a lock. */
