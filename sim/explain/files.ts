@@ -11,6 +11,9 @@ const dataLabelMax = 36;
 /** The contents of such a file may be a bare credential, which redaction could not recognize. */
 const secretPath = /secret|token|key|cred|pass|auth|session|\.pem$|\.env/i;
 
+/** SQLite rebuilds its WAL index after a crash, so changes to that file explain nothing. */
+const isWalIndex = (path = ''): boolean => path.endsWith('-shm');
+
 /** A change that is not durable yet. `at` is its index among the actions. */
 interface Unsynced {
   readonly at: number;
@@ -29,7 +32,7 @@ export function fileActions(capture: Capture, skipped: ReadonlySet<number>): Loc
     if (!disks.has(lane)) disks.set(lane, new DiskActions(capture));
     disks.get(lane)?.take(kinds[event] as number, event);
   }
-  return [...disks.values()].flatMap(({ actions }) => actions);
+  return [...disks.values()].flatMap(({ actions }) => actions.filter(({ path, label }) => !isWalIndex(path) || label.messageId === 'explain/disk-fault'));
 }
 
 const directoryOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
@@ -133,7 +136,7 @@ class DiskActions {
     const { trace } = this.capture;
     const losses = [
       ...trace.text(event, argument('crash', 'text')).matchAll(/(?:^|; )([^;]*): (?:kept \d+, )?lost (\d+)/g),
-    ];
+    ].filter(([, path]) => !isWalIndex(path));
     const hit = { isHit: true, hitBy: trace.causes[event] as number };
     for (const { at, path, isName } of this.unsynced.splice(0)) {
       if (!losses.some(([, lost]) => lost === (isName ? 'names' : path))) continue;

@@ -131,6 +131,16 @@ export class Transactions {
 
   private lastStatementFor(action: Action): Action | undefined {
     if (action.kind === 'message') return action.response && this.run.causeOf(action.response);
+    // An embedded database answers at once, so a log line follows from the last statement of its own turn.
+    if (action.kind === 'log')
+      return this.actions.findLast(
+        (each) =>
+          each.kind === 'operation' &&
+          isStatement(each) &&
+          each.lane === action.lane &&
+          each.atNs === action.atNs &&
+          each.order < action.order,
+      );
     const [start = 0, end = 0] = action.kind === 'operation' ? action.events : [];
     return this.actions.findLast(
       (each) => isStatement(each) && each.lane === action.lane && each.order > start && each.order < end,

@@ -8,6 +8,7 @@ import type { Scenario } from '../../sim/run/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
+import { committing, keepsCommits } from '../runtimes/node/sqlite_programs.ts';
 import { explain, lostResponse, outline } from './support.ts';
 
 const takenOnce: Scenario['check'] = ({ logs }) => unique(logs('taken').map(({ item }) => item));
@@ -230,4 +231,18 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
   ]);
   expect(explanation.passing?.firstDifference?.label.messageId).toBe('explain/interrupted');
   expect(explanation.window?.fromNs).toBe(explanation.window?.toNs);
+});
+
+it('shows the SQLite statement behind a log line, and leaves out the WAL index', () => {
+  const scenario = scenarioOf(committing('pragma journal_mode = wal; pragma synchronous = normal'), {
+    ...keepsCommits,
+    *nemesis(nemesis) {
+      yield* nemesis.untilLog('committed');
+      yield* nemesis.bounce('app', 10, 'drop');
+    },
+  });
+  const lines = outline(explain({ scenario }, quickly).explanation).join('\n');
+  expect(lines).toContain('select count(*) as n from t');
+  expect(lines).toContain('app.db-wal');
+  expect(lines).not.toContain('-shm');
 });

@@ -255,7 +255,9 @@ async function copyLink(
 ): Promise<void> {
   const link = linkTo(await runAddress(workspace), session, theme.name);
   if (!session.live) history.replaceState(null, '', link);
-  navigator.clipboard?.writeText(link).then(showCopied, () => undefined);
+  // The clipboard needs a secure origin, which the network address of `detcd view --host` is not.
+  if (!isSecureContext) return void prompt(t`Copy link`, link);
+  navigator.clipboard.writeText(link).then(showCopied, () => undefined);
   announce(session.live ? t`Copied a link to the run so far` : t`The address is a link to this view`);
 }
 

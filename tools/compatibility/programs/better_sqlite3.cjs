@@ -103,6 +103,9 @@ show('serialize', () =>
   new Database(new Database().exec('create table s (x)').serialize()).pragma('table_info(s)'),
 );
 
+show('after a comment', () => db.prepare('select 1; /* one */ select 2'));
+show('after a rule', () => db.prepare(`select 1; ${'-'.repeat(90)}\nselect 2`));
+
 db.backup('backup.db').then((progress) => {
   show('backup', () => [progress, existsSync('backup.db'), db.close().open]);
   show('closed', () => insert.run(1));
