@@ -22,19 +22,24 @@ describe('the recording of a member', () => {
   it('follows a put to the disk and a read through ReadIndex', () => {
     expect(kindsOf(leader).filter((kind) => kind !== 'acknowledged')).toEqual([
       'start',
-      ...[
-        'request',
-        'append',
-        'replicate',
-        'walWrite',
-        'walSync',
-        'walSynced',
-        'commit',
-        'store',
-        'response',
-      ],
-      ...['walWrite', 'pagesWrite', 'metaWrite', 'metaSynced'],
-      ...['request', 'readIndex', 'readConfirmed', 'lookup', 'response'],
+      'request',
+      'append',
+      'replicate',
+      'walWrite',
+      'walSync',
+      'walSynced',
+      'commit',
+      'store',
+      'response',
+      'walWrite',
+      'pagesWrite',
+      'metaWrite',
+      'metaSynced',
+      'request',
+      'readIndex',
+      'readConfirmed',
+      'lookup',
+      'response',
     ]);
   });
 
