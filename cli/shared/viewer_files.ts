@@ -11,8 +11,7 @@ const docsPaths = /^\/(?:(?:docs|examples)(?:\/|$)|(?:README|CHANGELOG|CONTRIBUT
 
 /** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
-  if (docsPaths.test(path))
-    return (await import('./docs_pages.ts')).readDocsFile(path);
+  if (docsPaths.test(path)) return (await import('./docs_pages.ts')).readDocsFile(path);
   return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
     ? readFile(join(viewerFolder, path)).catch(() => null)
     : null;

@@ -32,7 +32,9 @@ export function fileActions(capture: Capture, skipped: ReadonlySet<number>): Loc
     if (!disks.has(lane)) disks.set(lane, new DiskActions(capture));
     disks.get(lane)?.take(kinds[event] as number, event);
   }
-  return [...disks.values()].flatMap(({ actions }) => actions.filter(({ path, label }) => !isWalIndex(path) || label.messageId === 'explain/disk-fault'));
+  return [...disks.values()].flatMap(({ actions }) =>
+    actions.filter(({ path, label }) => !isWalIndex(path) || label.messageId === 'explain/disk-fault'),
+  );
 }
 
 const directoryOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));

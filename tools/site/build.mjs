@@ -30,11 +30,13 @@ function copyDocuments() {
   ))
     write(
       path === 'README.md' ? 'overview.md' : path.replace('README', 'index'),
-      read(root, path).replaceAll(/\]\((?:\.\.\/)*examples(?=\))/g, '$&/index.md').replaceAll(
-        /\]\(([^)]*README\.md)/g,
-        (_, target) =>
-          `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
-      ),
+      read(root, path)
+        .replaceAll(/\]\((?:\.\.\/)*examples(?=\))/g, '$&/index.md')
+        .replaceAll(
+          /\]\(([^)]*README\.md)/g,
+          (_, target) =>
+            `](${target.replace('README', join(path, '..', target) === 'README.md' ? 'overview' : 'index')}`,
+        ),
     );
   write('examples/index.md', read(root, 'examples/README.md') + exampleSources());
 }
@@ -46,10 +48,11 @@ function exampleSources() {
   );
   return folders
     .map((name) => {
-      const files = readdirSync(join(root, 'examples', name)).filter((file) => /\.(?:[jt]s|go|sql)$/.test(file));
+      const files = readdirSync(join(root, 'examples', name)).filter((file) =>
+        /\.(?:[jt]s|go|sql)$/.test(file),
+      );
       const blocks = files.map(
-        (file) =>
-          `\`\`\`${extname(file).slice(1)} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
+        (file) => `\`\`\`${extname(file).slice(1)} [${file}]\n${read(root, 'examples', name, file)}\`\`\`\n`,
       );
       return `\n## ${name}\n\n::: code-group\n${blocks.join('')}:::\n`;
     })
