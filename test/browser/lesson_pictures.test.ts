@@ -35,7 +35,7 @@ const subjects: Readonly<Record<string, readonly RegExp[]>> = {
   'figure-8': [/committed/],
   redis: [/primary/, /x = 1/],
   zookeeper: [/no \/x · stale/, /held back/],
-  multiraft: [/locked keys/, /\u2026\u2013c\|a\|/, /a ?= ?90/],
+  multiraft: [/locked keys/, /c\u2013\u2026/, /a=90/, /b=110/],
   gossip: [/n1 suspect/, /n1 is dead/],
 };
 
