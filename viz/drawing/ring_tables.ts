@@ -405,7 +405,11 @@ function rangeTable(instant: Instant): Table {
         const cell = { ...box, x: box.x + pitch * first, width: Math.max(1, pitch * (last - first) - 4) };
         canvas.add('bars', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(isLeader) });
         const write = (text: string, { x, width }: Box, fill: string, weight: number): number =>
-          canvas.write(text, { x: x + width / 2, y: middleOf(cell) }, { size, fill, weight, widthMax: width - 4 });
+          canvas.write(
+            text,
+            { x: x + width / 2, y: middleOf(cell) },
+            { size, fill, weight, widthMax: width - 4 },
+          );
         // The locked keys take at most half of a range, so that its bounds and its leader stay visible.
         const locked = locks.join(' ');
         const width = locked === '' ? 0 : Math.min(cell.width / 2, canvas.chipWidth(locked, size) + 6);
