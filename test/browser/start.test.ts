@@ -105,7 +105,7 @@ describePage('the start page', (stage) => {
     await page.getByRole('button', { name: 'Play', exact: true }).click();
     await page.waitForSelector('.home-cluster [aria-label*="x = 1"]');
     await page.getByRole('button', { name: 'Stop', exact: true }).click();
-    await page.getByRole('link', { name: 'Learn consensus' }).click();
+    await page.getByRole('link', { name: 'Start the lessons' }).click();
     await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
     await expect
       .poll(() => page.workers().filter((each) => each.url().includes('run_worker')), { timeout: 30_000 })

@@ -131,7 +131,7 @@ function introduction(): HTMLElement {
     h(
       'p',
       { class: 'home-actions' },
-      h('a', { href: '#lesson=agree', class: 'filled' }, t`Learn consensus`),
+      h('a', { href: '#lesson=agree', class: 'filled' }, t`Start the lessons`),
       ...docsLink('tutorials/test-your-service', t`Test my program`),
     ),
   );
