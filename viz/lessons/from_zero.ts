@@ -243,7 +243,7 @@ const leader: Lesson = {
       when: becomes('candidate'),
       camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
-        t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${laneNameAt(run, at)} ends first: it becomes a *candidate*.`,
+        t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${laneNameAt(run, at)} ends first: it becomes a *candidate*, with its own *vote*.`,
       question: {
         prompt: 'How does it become the leader?',
         choices: ['Being first is enough', 'It asks the others', 'A client chooses it'],
@@ -251,7 +251,7 @@ const leader: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at }) =>
-        t`It asks for *votes*: this is an *election*. With two of three, including its own, ${laneNameAt(run, at)} becomes the leader.`,
+        t`It asks for more votes: this is an *election*. With two of three, including its own, ${laneNameAt(run, at)} becomes the leader.`,
       assert: {
         claim: 'There was no leader before. The first candidate won after one vote from another machine.',
         holds: ({ run, at, shown }) =>

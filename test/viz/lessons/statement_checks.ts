@@ -126,11 +126,12 @@ const leader: StatementChecks[] = [
     'One machine decides the order of changes: the *leader*.': general,
     'The others are *followers*.': general,
     'To find a leader, each starts a *timer* of random length (the arc).': (w) => !w.before('role leader'),
-    'The timer of {} ends first: it becomes a *candidate*.': (w, first) => [
+    'The timer of {} ends first: it becomes a *candidate*, with its own *vote*.': (w, first) => [
       w.is(w.at, `${first} role candidate`),
+      w.view(first).votes?.granted === 1,
       w.before('role candidate') === 1,
     ],
-    'It asks for *votes*: this is an *election*.': (w) => w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
+    'It asks for more votes: this is an *election*.': (w) => w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
     'With two of three, including its own, {} becomes the leader.': (w, first) => [
       w.during('deliver MsgVoteResp') === 1,
       w.leader(w.shown) === first,
