@@ -131,7 +131,8 @@ const leader: StatementChecks[] = [
       w.view(first).votes?.granted === 1,
       w.before('role candidate') === 1,
     ],
-    'It asks for more votes: this is an *election*.': (w) => w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
+    'It asks for more votes: this is an *election*.': (w) =>
+      w.during(`${w.laneName(w.at)} send MsgVote`) === 2,
     'With two of three, including its own, {} becomes the leader.': (w, first) => [
       w.during('deliver MsgVoteResp') === 1,
       w.leader(w.shown) === first,
