@@ -189,7 +189,8 @@ function folderFor(path: string): string {
 }
 
 async function runDocument(path: string): Promise<void> {
-  if (!hasGo && blocksOf(path).some(({ language }) => language === 'go')) return;
+  const needsGo = blocksOf(path).some(({ language, text }) => language === 'go' || text.includes(' --etcd '));
+  if (needsGo && !hasGo) return;
   if (blocksOf(path).some(({ language }) => language === 'sql') && !canUseEngine('postgres')) return;
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];

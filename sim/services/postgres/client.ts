@@ -7,10 +7,10 @@ import {
   encode,
   MessageReader,
   protocolVersion,
-  type ServerError,
   TypeOid,
   uint16,
 } from './protocol.ts';
+import type { ServerError } from './server_error.ts';
 
 /** A connection on which reading runs the server until it has responded. */
 export interface Connection {

@@ -3,6 +3,7 @@
  * A message is a type byte, a 32-bit length that includes itself, and a body. The client's first messages have
  * no type byte.
  */
+import type { ServerError } from './server_error.ts';
 import type { ByteRange } from '../../trace/sql.ts';
 
 /** The port on which the servers listen. */
@@ -103,18 +104,6 @@ export class Message implements ByteRange {
       position: fields.has('P') ? Number(fields.get('P')) : undefined,
     };
   }
-}
-
-/** The fields of an ErrorResponse. */
-export interface ServerError {
-  /** The SQLSTATE. */
-  readonly code: string;
-  readonly message: string;
-  readonly detail: string | undefined;
-  readonly hint: string | undefined;
-  readonly context: string | undefined;
-  /** The place of the error in the statement, in characters from 1. */
-  readonly position: number | undefined;
 }
 
 /** Splits one direction of a connection into messages. */

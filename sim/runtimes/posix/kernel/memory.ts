@@ -18,6 +18,12 @@ export interface LinearMemory {
   grow(pages: number): number;
 }
 
+/** A Buffer. The package's types reach this one, and must compile without Node's. */
+export interface MemoryBytes extends Uint8Array {
+  write(text: string, at: number, size?: number): number;
+  toString(encoding?: 'utf8', start?: number, end?: number): string;
+}
+
 /** A range of addresses. */
 export interface Block {
   readonly at: number;
@@ -69,7 +75,7 @@ const growthPages = 256;
 
 /** One linear memory, with its allocator. */
 export class Memory {
-  bytes: Buffer;
+  bytes: MemoryBytes;
   view: DataView;
   private readonly linear: LinearMemory;
   /** Allocation begins here. Below it are the main stack and the program's data. */
