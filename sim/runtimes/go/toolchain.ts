@@ -30,7 +30,11 @@ const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', GOTOOLCHAIN: 'loc
  * Runs `go` in a directory, and returns its standard output. Throws GoCommandError if it fails, and UsageError
  * if Go is not installed.
  */
-export function runGo(args: readonly string[], directory: string, env: Readonly<Record<string, string | undefined>> = {}): string {
+export function runGo(
+  args: readonly string[],
+  directory: string,
+  env: Readonly<Record<string, string | undefined>> = {},
+): string {
   const { error, status, signal, stdout, stderr } = spawnSync('go', args, {
     cwd: directory,
     env: { ...process.env, ...settings, PWD: directory, ...env },

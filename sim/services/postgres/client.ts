@@ -2,14 +2,7 @@
  * A synchronous Postgres client for detcd's own use: it runs setup scripts and the queries of properties. It
  * connects over loopback, where the server asks for no password.
  */
-import {
-  type Column,
-  encode,
-  MessageReader,
-  protocolVersion,
-  TypeOid,
-  uint16,
-} from './protocol.ts';
+import { type Column, encode, MessageReader, protocolVersion, TypeOid, uint16 } from './protocol.ts';
 import type { ServerError } from './server_error.ts';
 
 /** A connection on which reading runs the server until it has responded. */
