@@ -79,6 +79,7 @@ export interface StepBase {
 
 /** A request, a response or a datagram. */
 export interface MessageStep extends StepBase {
+  /** Always `message`. */
   readonly kind: 'message';
   /** The sender, as an index into `columns`. */
   readonly from: number;
@@ -140,6 +141,7 @@ export interface LocalStep extends StepBase {
 
 /** A fault. */
 export interface FaultStep extends StepBase {
+  /** Always `fault`. */
   readonly kind: 'fault';
   /** Its index in `Explanation.faults`. */
   readonly fault: number;
@@ -151,6 +153,7 @@ export interface FaultStep extends StepBase {
 
 /** The violation. Its label is the violation's message. */
 export interface ViolationStep extends StepBase {
+  /** Always `violation`. */
   readonly kind: 'violation';
   /** The column of the process that failed. Absent for a property of the whole run. */
   readonly column?: number;

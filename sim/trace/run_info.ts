@@ -15,6 +15,7 @@ import type { Lane } from '../base/lane.ts';
 
 /** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
 export interface RunWarning extends StructuredMessage {
+  /** The line of the program that caused it, if that is known. */
   readonly location?: SourceLine;
 }
 

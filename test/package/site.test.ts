@@ -30,14 +30,18 @@ it.runIf(hasChromium)(
     const page = await browser.newPage({
       baseURL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     });
-    await page.goto('/detcd/', { waitUntil: 'networkidle' });
+    await page.emulateMedia({ reducedMotion: 'reduce' });
+    await page.goto('/detcd/');
+    expect(await page.locator('.home-install pre').innerText()).toMatch(/ http:\S+\/detcd\/detcd-\S+\.tgz$/);
+    await page.getByRole('link', { name: 'Docs' }).click();
+    await page.waitForLoadState('networkidle');
     await page.getByRole('button', { name: 'Search' }).click();
     await page.locator('#localsearch-input').fill('ShrunkRun');
     await page.locator('.result[href*="reference/detcd.html#shrunkrun"]').first().click();
     await page.getByText('The remaining faults and requests').first().waitFor();
     const download = await page.getByRole('link', { name: 'Download' }).first().getAttribute('href');
     expect((await (await page.request.get(download ?? '')).body()).length).toBeGreaterThan(1_000_000);
-    await page.getByRole('link', { name: 'Viewer' }).first().click();
+    await page.getByRole('link', { name: 'Lessons', exact: true }).first().click();
     await page.locator('a[href*="#lesson="]').first().waitFor();
   },
 );

@@ -184,6 +184,7 @@ export {
   type FileAttributes,
 } from '../../world/disk/inodes.ts';
 export type { FileStatus, FileSystem, OpenOptions } from '../../world/disk/filesystem.ts';
+export type { RecordLock } from '../../world/disk/record_locks.ts';
 export type { Boundary, BoundaryKind } from '../../world/boundaries.ts';
 export type { Dns, DnsMode, Lookup, Resolver } from '../../world/dns.ts';
 export type { LinkParameters } from '../../world/network.ts';
