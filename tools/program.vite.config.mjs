@@ -10,8 +10,7 @@ const at = (path) => `${root}${path}`;
 
 const program = {
   main: at('cli/main.ts'),
-  swarm_thread: at('sim/api/swarm_thread.ts'),
-  shrink_thread: at('sim/api/shrink_thread.ts'),
+  pool_thread: at('sim/api/pool_thread.ts'),
   watchdog_thread: at('sim/api/watchdog_thread.ts'),
   program_thread: at('sim/api/program_thread.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),

@@ -34,7 +34,7 @@ import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { reproduceCommand } from '../../sim/api/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from './run.ts';
-import { type RunOutcome, type Runner, ThreadRunner } from '../../sim/api/swarm_runs.ts';
+import { PoolThread, type RunOutcome } from '../../sim/api/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { explained } from '../../sim/api/explained_run.ts';
 
@@ -329,14 +329,14 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
   const findings = new Map<string, HuntResult>();
   const waiting = [...targets];
   const worker = async (): Promise<void> => {
+    const thread = new PoolThread();
     for (let target = waiting.shift(); target !== undefined; target = waiting.shift()) {
-      const runner = new ThreadRunner({ bugs: [target.bug.id], files: [] }, options.runLimitMs);
       // Sequential on purpose: each job searches for one bug at a time.
-      const finding = await hunt(target, runner, options.runs); // oxlint-disable-line no-await-in-loop
-      await runner.stop(); // oxlint-disable-line no-await-in-loop
+      const finding = await hunt(target, thread, options); // oxlint-disable-line no-await-in-loop
       findings.set(target.bug.id, finding);
       options.onFinding(finding);
     }
+    await thread.stop();
   };
   await Promise.all(Array.from({ length: options.jobs }, worker));
   return targets.flatMap(({ bug }) => findings.get(bug.id) ?? []);
@@ -346,11 +346,11 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
  * Searches for one injected bug: runs random seeds until the check that should catch it fails. Other
  * violations, and runs that throw, do not count.
  */
-async function hunt({ bug, script }: HuntTarget, runner: Runner, runs: number): Promise<HuntResult> {
+async function hunt({ bug, script }: HuntTarget, thread: PoolThread, { runs, runLimitMs }: HuntOptions): Promise<HuntResult> {
   const startMs = performance.now();
   let made = 0;
   for (const run of huntRuns(script, runs)) {
-    const outcome = await runner.run(run); // oxlint-disable-line no-await-in-loop
+    const outcome = await thread.run({ bugs: [bug.id], files: [] }, run, runLimitMs); // oxlint-disable-line no-await-in-loop
     made++;
     if (!isCaught(bug, brokenChecks(outcome))) continue;
     const { scenario, seed } = run;

@@ -37,6 +37,8 @@ import { exitCodes } from '../../sim/api/errors.ts';
 import { attemptsDefault } from '../../sim/search/shrink.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { namesFile } from '../../sim/api/scenario_file.ts';
+import { parseTestPath } from '../../sim/api/test_file.ts';
+import { withAllTests } from '../shared/run_selection.ts';
 
 /** The arguments and resources of one subcommand. */
 interface Session {
@@ -167,14 +169,15 @@ async function submitCampaign(session: Session): Promise<void> {
   if ((seeds === null) !== (flags.forever === true))
     throw new UsageError('detcd fleet submit: expected either --seeds N or --forever.');
   const file = session.args.find(namesFile);
-  const home = file === undefined ? ownFolder : packageOf(resolve(file));
+  const home = file === undefined ? ownFolder : packageOf(resolve(parseTestPath(file).file));
   if (flags.build === undefined && !existsSync(join(home, 'package.json')))
     throw new UsageError(
       `${file}: a scenario file must be part of an npm package: run \`npm init -y\` in its directory.`,
     );
-  const named = session.args.map((word) =>
-    namesFile(word) ? `./${relative(home, word).replaceAll('\\', '/')}` : word,
-  );
+  const named = withAllTests(session.args).map((word) => {
+    const { file: path } = parseTestPath(word);
+    return namesFile(word) ? `./${relative(home, path).replaceAll('\\', '/')}${word.slice(path.length)}` : word;
+  });
   const packed = await workspace.pack(flags.build ?? home, include);
   if (flags.json !== true) print(formatUpload(packed));
   const unpacked = await workspace.unpack(packed);

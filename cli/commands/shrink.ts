@@ -1,5 +1,4 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
-import { availableParallelism } from 'node:os';
 import { printError } from '../../core/serve/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
@@ -19,20 +18,22 @@ import {
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
 import { Budget, grouped, plural, styleFor, wrapped } from '../../sim/api/format.ts';
 import { formatVerdict } from '../../sim/api/verdict.ts';
-import { describeShrinking, explainedShrunk } from '../../sim/api/explained_run.ts';
+import { describeShrinking, explainedShrunk, redacted } from '../../sim/api/explained_run.ts';
 import { formatFooter, formatViolationSection } from '../shared/run_report.ts';
 import { exitCodes } from '../../sim/api/errors.ts';
 import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
-import { type LoadedScenario, loadScenario } from '../../sim/api/scenario_file.ts';
+import { loadScenario } from '../../sim/api/scenario_file.ts';
 import { ShrinkThreads } from '../../sim/api/shrink_pool.ts';
-
-const jobsMax = 1024;
+import { usableCores } from '../../sim/api/core_share.ts';
+import { jobsMax } from '../../sim/api/test_seeds.ts';
+import { PoolThread, type ScenarioFile } from '../../sim/api/worker_pool.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
 
 /**
- * Without --jobs, worker threads are used only if one run takes longer than this, because starting and
- * warming up the threads takes about as long.
+ * After this long, a search gets all cores by default, because starting a thread takes about as long. From then on
+ * it also writes each smaller run at once, so that Ctrl+C does not lose it.
  */
-const longRunMs = 1000;
+const slowMs = 3000;
 
 interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
   readonly attempts?: number;
@@ -54,7 +55,7 @@ export function defineShrink(command: CliCommand): void {
     )
     .option(
       '--jobs <J>',
-      'worker threads; they do not change the result (default: 1, or all cores if a run takes over 1 s)',
+      'threads that run candidates; they do not change the result (default: 1, and all cores after 3 s)',
       integer(1, jobsMax),
     )
     .option('--check <ID>', 'keep the violation of this property (default: the first one reported)')
@@ -70,23 +71,24 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
   const { jobs, check, attempts = attemptsDefault } = flags;
   const json = flags.json === true;
   const progress = new Budget(Infinity, 'shrink', !json);
-  const started = (count: number): ShrinkThreads | undefined =>
-    count === 1 ? undefined : new ShrinkThreads(count, request, ownFile(named));
-  let threads = jobs === undefined ? undefined : started(jobs);
-  let isChosen = jobs !== undefined;
+  let threads: PoolThread[] = [];
+  let savedCount = 0;
   try {
     const shrunk = shrink(request, {
-      // The shrinker first reads this property after it has repeated the original run, so `elapsedMs` is then
-      // the duration of one run.
-      get parallel() {
-        if (!isChosen && progress.elapsedMs > longRunMs) threads = started(availableParallelism());
-        isChosen = true;
-        return threads;
+      parallel(search) {
+        const count = jobs ?? (progress.elapsedMs > slowMs ? usableCores() : 1);
+        if (count === 1) return undefined;
+        threads = Array.from({ length: count - 1 }, () => new PoolThread());
+        return new ShrinkThreads(threads, request, filesOf(request.scenario.name, named), search);
       },
       ...(check === undefined ? {} : { check }),
       attempts,
-      onRun: ({ tried, pass, current }) =>
-        progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`),
+      onRun({ tried, accepted, pass, current, file }) {
+        progress.show(`${sizeText(current)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`);
+        if (accepted === savedCount || progress.elapsedMs < slowMs) return;
+        savedCount = accepted;
+        save(redacted(request, file), flags, named);
+      },
     });
     progress.clear();
     const { elapsedMs } = progress;
@@ -97,19 +99,24 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
     printError(`detcd shrink: ${error.message}.\n`);
     return exitCodes.failed;
   } finally {
-    void threads?.close();
+    for (const thread of threads) void thread.stop();
   }
 }
 
-/** Loads the user's scenario file. Returns null for a built-in scenario. */
-function ownFile({ scenario: path }: CommandPaths): (LoadedScenario & { readonly path: string }) | null {
-  return path === undefined ? null : { ...loadScenario(path), path };
+/** Returns where the threads find the scenario. The list is empty for a built-in one. */
+function filesOf(name: string, { scenario: path }: CommandPaths): ScenarioFile[] {
+  return path === undefined ? [] : [{ name, path, module: loadScenario(path).module }];
+}
+
+function save(file: RunFile, flags: ShrinkFlags, named: CommandPaths): ReturnType<typeof saveRun> {
+  const { scenario, seed, options } = file.info;
+  return saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, wallMs: number): number {
   const { file, tried, accepted, exhausted, kept, before, after, violation, withoutFaults } = shrunk;
-  const { scenario, seed, options } = file.info;
-  const written = saveRun(file, flags, ['shrunk', scenario, seed, ...options.bugs], named.scenario);
+  const { scenario, seed } = file.info;
+  const written = save(file, flags, named);
   const left = describeShrunkRun(file, after, violation);
   if (flags.json === true) {
     const search = { tried, accepted, exhausted, kept, wallMs: Math.round(wallMs) };

@@ -26,15 +26,17 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
-import { runChoice } from '../shared/run_selection.ts';
+import { runChoice, withAllTests } from '../shared/run_selection.ts';
 import { grouped, formatElapsed, plural, styleFor } from '../../sim/api/format.ts';
 import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type LoadedScenario, loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
 import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '../../sim/api/swarm_report.ts';
-import { readResults, resultsExtension, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
+import { parseShard, readResults, resultsFileName, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
-import { type RunSettings, ThreadRunner, type WorkerSettings } from '../../sim/api/swarm_runs.ts';
+import { jobsMax } from '../../sim/api/test_seeds.ts';
+import { ThreadRunner } from '../../sim/api/swarm_runs.ts';
+import type { RunSettings, WorkerSettings } from '../../sim/api/worker_pool.ts';
 import { createExclusively, writeRunFiles } from '../../sim/api/run_files.ts';
 import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
@@ -62,7 +64,7 @@ interface SwarmFlags extends RunFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list` or your own files (default: all etcd scenarios). Every scenario runs a seed before any runs the next one.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Every scenario runs a seed before any runs the next one.',
     )
     .argument('[SCENARIOS...]')
     .option(
@@ -175,7 +177,6 @@ interface ChosenScenario {
 
 const seedsDefault = 200;
 const seedsMax = 1_000_000_000;
-const jobsMax = 1024;
 const runLimitMsDefault = 600_000;
 
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
@@ -219,7 +220,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     resume,
     goalRuns,
     // Creating the file claims it, so that swarms which start together get different folders.
-    file: resultsPath(flags.out, fileName(shard), resume, (path) =>
+    file: resultsPath(flags.out, resultsFileName(shard), resume, (path) =>
       resume ? existsSync(path) : !createExclusively(path, ''),
     ),
   };
@@ -240,7 +241,7 @@ function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Chosen
       scenario,
       own: null,
     }));
-  const chosen = names.map((path): ChosenScenario => {
+  const chosen = withAllTests(names).map((path): ChosenScenario => {
     if (!namesFile(path)) return { scenario: scenarioNamed(path), own: null };
     const own = loadScenario(path);
     return { scenario: own.scenario, own: { ...own, path } };
@@ -251,17 +252,6 @@ function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Chosen
     seen.add(scenario.name);
   }
   return chosen;
-}
-
-function parseShard(given: string): Shard {
-  const match = /^(\d{1,6})\/(\d{1,6})$/.exec(given);
-  const shard = { number: Number(match?.[1]), count: Number(match?.[2]) };
-  if (match !== null && shard.number >= 1 && shard.number <= shard.count) return shard;
-  throw new UsageError(`expected I/N with I from 1 to N, such as 2/8, got "${given}".`);
-}
-
-function fileName({ number, count }: Shard): string {
-  return count === 1 ? `results${resultsExtension}` : `results-${number}-of-${count}${resultsExtension}`;
 }
 
 /**

@@ -4,7 +4,7 @@ import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { claimDirectory, writeRunFiles, type WrittenFiles } from '../../sim/api/run_files.ts';
-import { durationMsMin } from '../../sim/api/run_request.ts';
+import { durationMsMin } from '../../sim/api/run_overrides.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';

@@ -11,14 +11,16 @@ import { type ImportedMember, importsFor } from '../data_directory/import_direct
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { CommandPaths } from '../../sim/api/command_lines.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
-import { namesFile } from '../../sim/api/scenario_file.ts';
+import { namesFile, testsIn } from '../../sim/api/scenario_file.ts';
+import { type DeclaredTest, namesTestFile, parseTestPath } from '../../sim/api/test_file.ts';
+import { printError } from '../../core/serve/host/printing.ts';
 import {
   checkRunsOnUpstream,
   recordedRequest,
   recordedScenario,
   resolveScenario,
-  type RunOverrides,
 } from '../../sim/api/run_request.ts';
+import { overridesSchema, type RunOverrides } from '../../sim/api/run_overrides.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
 
@@ -58,6 +60,33 @@ export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
   return { ...chosen, ...runChoice(flags, chosen.scenario) };
 }
 
+/**
+ * Replaces each test file among a command's arguments with its `simTest`s. It leaves out those that would not test
+ * the same in a swarm, and lists them on stderr. Throws UsageError if that leaves none of a file.
+ */
+export function withAllTests(names: readonly string[]): string[] {
+  return names.flatMap((name) => {
+    if (!namesTestFile(name) || parseTestPath(name).test !== undefined) return [name];
+    const tests = testsIn(name);
+    const kept = tests.filter((test) => {
+      const option = specialOptionOf(test);
+      if (option !== undefined) printError(`skipped, because it has \`${option}\`: ${name}#${test.fullName}\n`);
+      return option === undefined;
+    });
+    if (tests.length === 0) throw new UsageError(`${name} declares no simTest.`);
+    if (kept.length === 0)
+      throw new UsageError(`${name}: every test was skipped. To run one anyway, name it as FILE#TEST.`);
+    return tests.length === 1 ? [name] : kept.map(({ fullName }) => `${name}#${fullName}`);
+  });
+}
+
+/** Returns an option of a test that changes its runs or its verdict, and is not part of its scenario. */
+function specialOptionOf({ options, scenario }: DeclaredTest): string | undefined {
+  return ['finds', 'crashPoints', ...Object.keys(overridesSchema.shape)].find(
+    (key) => (options[key] ?? false) !== false && options[key] !== Reflect.get(scenario, key),
+  );
+}
+
 const scenarioExtensions = ['.ts', '.mts', '.js', '.mjs', '.cjs'];
 
 /** Returns the run that `name` (a scenario or a trace) and the flags select. Throws UsageError. */
@@ -85,7 +114,7 @@ export function userPaths(run: string, flags: TraceFlags): CommandPaths {
 }
 
 function namesTrace(name: string): boolean {
-  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(name))) return false;
+  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(parseTestPath(name).file))) return false;
   return /[\\/]|\.detcd$/.test(name) || existsSync(name);
 }
 

@@ -8,7 +8,8 @@ import {
   type SwarmRun,
   swarmRuns,
 } from '../search/swarm.ts';
-import { optionsFor, type RunOutcome, type Runner, type RunSettings } from './swarm_runs.ts';
+import { optionsFor, type Runner } from './swarm_runs.ts';
+import type { RunOutcome, RunSettings } from './worker_pool.ts';
 
 export interface Campaign {
   readonly plan: SwarmPlan;

@@ -18,10 +18,12 @@ import type { RunInfo } from '../trace/run_info.ts';
  */
 export function explained(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined) return file;
-  return withoutCredentials(
-    explainRun(request, file, { readSource: readProjectFile, ...options }),
-    environmentsOf(request.scenario.machines),
-  );
+  return redacted(request, explainRun(request, file, { readSource: readProjectFile, ...options }));
+}
+
+/** Returns the run without credentials, including those in the environments of its machines. */
+export function redacted({ scenario }: RunRequest, file: RunFile): RunFile {
+  return withoutCredentials(file, environmentsOf(scenario.machines));
 }
 
 function environmentsOf(services: Readonly<Record<string, AnyService>>): object[] {

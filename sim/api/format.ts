@@ -138,3 +138,8 @@ export class Budget {
     if (this.on) rewriteLine('');
   }
 }
+
+/** Turns a test's name into a part of a file name. */
+export function slugOf(name: string): string {
+  return (name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test']).join('-').slice(0, 80);
+}

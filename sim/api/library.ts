@@ -25,12 +25,11 @@ import { describeFailingPoints, summarizeSearch, verdictOfSearch } from './crash
 import type { DefaultMachines } from './pure/index.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
 import {
-  overridesSchema,
   recordedRequest,
   recordedScenario,
-  type RunOverrides,
   resolveScenario,
 } from './run_request.ts';
+import { overridesSchema, type RunOverrides } from './run_overrides.ts';
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';
 import { explained, explainedShrunk } from './explained_run.ts';

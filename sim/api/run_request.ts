@@ -1,42 +1,13 @@
 /** Builds run requests from a scenario's name or file, from the library's options, or from a trace. */
-import * as z from 'zod';
-import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
 import { catalogue, findScenario } from '../../scenarios/catalogue.ts';
-import { UsageError, wholeNumber } from '../base/input.ts';
+import { UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
 import { whyNotOnUpstream } from '../services/etcd/service.ts';
 import type { RunInfo, ScenarioSource } from '../trace/run_info.ts';
 import { loadScenario, namesFile } from './scenario_file.ts';
-
-/** The shortest duration that an option or a flag may set. */
-export const durationMsMin = 1000;
-
-/** Settings that override the scenario's. */
-export interface RunOverrides {
-  /** The size of the primary service. */
-  readonly members?: number;
-  /** The number of workload clients. */
-  readonly clients?: number;
-  /** Virtual time until all faults are healed, at least 1,000. */
-  readonly durationMs?: number;
-  /** The bugs to inject (default: none). `detcd bugs` lists etcd's. */
-  readonly bugs?: readonly string[];
-  /** Runs upstream etcd instead of the scenario's: a release such as `v3.6.18`, or the path of a checkout. */
-  readonly etcd?: string;
-}
-
-/** The schema of `RunOverrides`. */
-export const overridesSchema: z.ZodObject = z
-  .strictObject({
-    members: wholeNumber(1, membersMax),
-    clients: wholeNumber(1, clientsMax),
-    durationMs: wholeNumber(durationMsMin, durationMsMax),
-    bugs: z.array(z.string()),
-    etcd: z.string().min(1),
-  })
-  .partial();
+import { namesTestFile } from './test_file.ts';
 
 /**
  * Resolves a built-in scenario's name, or a scenario file's path. For a file it also returns the `source` to
@@ -119,10 +90,11 @@ function scenarioOfTest(
   const recorded = `${path} was recorded by a test, with its scenario ${name}`;
   if (file === undefined)
     throw new UsageError(
-      `${recorded}. Run that test with the \`reproduce\` command that it printed, or name a file that exports the scenario with --scenario FILE.`,
+      `${recorded}. Run that test with the \`reproduce\` command that it printed, or name the test's file with --scenario FILE.`,
     );
   const { scenario, source } = loadScenario(file);
-  if (scenario.name !== name)
+  // One of several tests has a longer name outside its runner.
+  if (scenario.name !== name && !(namesTestFile(file) && scenario.name.startsWith(`${name}-`)))
     throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${scenario.name}.`);
   return { scenario, source };
 }

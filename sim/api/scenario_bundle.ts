@@ -12,11 +12,11 @@ let folder: string | undefined;
 let bundleCount = 0;
 
 /**
- * Bundles a scenario's file, and returns the path of the result, which is deleted at exit. Throws UsageError
+ * Bundles a scenario's or a test's file, and returns the path of the result, which is deleted at exit. Throws UsageError
  * that names the file by `path`, as the user wrote it.
  */
-export function writeBundle(path: string, absolute: string): string {
-  const result = bundle({ file: absolute, target: 'node' });
+export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
+  const result = bundle({ file: absolute, target });
   if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
   const out = join((folder ??= createFolder()), `${++bundleCount}.scenario-bundle.mjs`);
   writeFileSync(out, result.code);

@@ -10,7 +10,7 @@ import { types } from 'node:util';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { UsageError } from '../base/input.ts';
-import { setReloader } from '../run/reload.ts';
+import { reloaderOf, setReloader } from '../run/reload.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario.ts';
 import { withoutCombinations } from '../run/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
@@ -19,8 +19,11 @@ import { createUpstreamInstance } from '../services/etcd/upstream/service.ts';
 import type { ScenarioSource } from '../trace/run_info.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from './errors.ts';
+import { slugOf } from './format.ts';
 import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
+import { collectTests, type DeclaredTest, namesTestFile, parseTestPath, selectTest } from './test_file.ts';
+import { findScenarioFile } from './test_scenario.ts';
 import { findLine, isMisuse, withUserLine } from './user_code.ts';
 
 // Every thread that runs scenarios in Node loads this module.
@@ -38,20 +41,25 @@ const typeScript = ['.ts', '.mts'];
 
 /** Whether `name` is a file path rather than the name of a built-in scenario. */
 export function namesFile(name: string): boolean {
-  return /[\\/]/.test(name) || [...javaScript, ...typeScript].includes(extname(name));
+  return /[\\/]/.test(name) || [...javaScript, ...typeScript].includes(extname(parseTestPath(name).file));
 }
 
 const loaded = new Map<string, LoadedScenario>();
 
 /**
  * Loads a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively on
- * Node 22.18 and later, and is bundled with esbuild otherwise. Throws UsageError naming the file.
+ * Node 22.18 and later, and is bundled with esbuild otherwise. `path` may also select a `simTest` (see test_file.ts).
+ * Throws UsageError naming the file.
  */
 export function loadScenario(path: string): LoadedScenario {
   const absolute = resolve(path);
   const known = loaded.get(absolute);
   if (known !== undefined) return known;
-  const source = sourceOf(path, absolute);
+  if (namesTestFile(path)) {
+    const { source, module } = bundleTestFile(path);
+    return { scenario: scenarioIn(path, module), source, module };
+  }
+  const source = sourceOf(path);
   let module: string | undefined;
   const moduleOf = (): string => (module ??= writeBundle(path, absolute));
   const scenario = loadsNatively(path)
@@ -68,7 +76,53 @@ export function loadScenario(path: string): LoadedScenario {
   return found;
 }
 
-function sourceOf(path: string, absolute: string): ScenarioSource {
+const testBundles = new Map<string, Omit<LoadedScenario, 'scenario'>>();
+const testsByBundle = new Map<string, readonly DeclaredTest[]>();
+
+/** Bundles a test file without evaluating it. Throws UsageError. */
+export function bundleTestFile(path: string): Omit<LoadedScenario, 'scenario'> {
+  const { file } = parseTestPath(path);
+  const absolute = resolve(file);
+  const found = testBundles.get(absolute) ?? {
+    source: sourceOf(file),
+    module: writeBundle(file, absolute, 'test'),
+  };
+  testBundles.set(absolute, found);
+  return found;
+}
+
+/** Returns the `simTest`s of a test file. Throws UsageError. */
+export function testsIn(path: string, module = bundleTestFile(path).module): readonly DeclaredTest[] {
+  const { file } = parseTestPath(path);
+  const tests = testsByBundle.get(module) ?? evaluated(file, () => collectTests(() => evaluateBundle(module)));
+  testsByBundle.set(module, tests);
+  return tests;
+}
+
+/** A test's scenario is not reloaded for each run, because it is not in the test runner either. */
+function scenarioOfTest(path: string, module: string): CompleteScenario {
+  const tests = testsIn(path, module);
+  const { scenario: given, options, fullName } = selectTest(path, tests);
+  const { file } = parseTestPath(path);
+  const scenario =
+    typeof options['file'] === 'string'
+      ? loadScenario(findScenarioFile(options['file'], file)).scenario
+      : completeScenario(given, file);
+  if (tests.length === 1) return scenario;
+  // The tests of a file usually share a default name, but a swarm tells its scenarios apart by name.
+  const rename = (each: CompleteScenario): CompleteScenario => ({
+    ...each,
+    name: `${each.name}-${slugOf(fullName)}`,
+    seedPrefix: each.seedPrefix ?? each.name,
+  });
+  const [renamed, reload] = [rename(scenario), reloaderOf(scenario)];
+  if (reload !== undefined) setReloader(renamed, () => rename(reload()));
+  return renamed;
+}
+
+/** Identifies the contents of a scenario's or a test's file. Throws UsageError if it cannot be read. */
+export function sourceOf(path: string): ScenarioSource {
+  const absolute = resolve(path);
   try {
     const bytes = readFileSync(absolute);
     return { file: basename(absolute), crc32c: crc32c(0, bytes).toString(16).padStart(8, '0') };
@@ -79,6 +133,7 @@ function sourceOf(path: string, absolute: string): ScenarioSource {
 
 /** Returns the scenario in a bundle. `path` is the file as the user wrote it, for error messages. */
 export function scenarioIn(path: string, module: string): CompleteScenario {
+  if (namesTestFile(path)) return scenarioOfTest(path, module);
   return reloadable(path, bundledExports(path, module), () => module);
 }
 
@@ -130,11 +185,15 @@ function nativeExports(path: string, absolute: string): Exports {
 
 /** Evaluates the bundled modules again. */
 function bundledExports(path: string, module: string): Exports {
-  useSourceMaps();
-  return evaluated(path, () => (require(module) as { readonly default: () => Exports }).default());
+  return evaluated(path, () => evaluateBundle(module));
 }
 
-function evaluated(path: string, evaluate: () => Exports): Exports {
+function evaluateBundle(module: string): Exports {
+  useSourceMaps();
+  return (require(module) as { readonly default: () => Exports }).default();
+}
+
+function evaluated<Result>(path: string, evaluate: () => Result): Result {
   try {
     return evaluate();
   } catch (error) {
@@ -142,10 +201,6 @@ function evaluated(path: string, evaluate: () => Exports): Exports {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
-    if (/\.(?:test|spec)\.\w+$/.test(path))
-      throw new UsageError(
-        `${path} is a test file. Run it with your test runner, or name a file whose default export is a scenario.`,
-      );
     const help = /'detcd'/.test(String(error))
       ? ' Install detcd in that project (see docs/how-to/install.md).'
       : '';

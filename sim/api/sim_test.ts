@@ -13,7 +13,7 @@ import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
-import { shrink, ShrinkError } from '../search/shrink.ts';
+import { shrink, ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
 import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
@@ -22,7 +22,7 @@ import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { findDivergence } from './confirm.ts';
 import { describeFailures, summarizeSearch } from './crash_point_report.ts';
-import { plural } from './format.ts';
+import { formatElapsed, plural, slugOf } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
 import { warningLines } from './warnings.ts';
 import type { DefaultMachines } from './pure/index.ts';
@@ -36,8 +36,16 @@ import {
   withStoredFaults,
 } from './regressions.ts';
 import { claimDirectory, reportIn, textWithoutCredentials, writeRunFiles } from './run_files.ts';
-import { overridesSchema, type RunOverrides } from './run_request.ts';
-import { loadScenario } from './scenario_file.ts';
+import { overridesSchema, type RunOverrides } from './run_overrides.ts';
+import { loadScenario, sourceOf } from './scenario_file.ts';
+import { type SeedOutcome, searchSeeds } from './seed_search.ts';
+import { activeCollector } from './test_file.ts';
+import { TestProgress } from './test_progress.ts';
+import { jobsMax, jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
+import { TestWorkers } from './test_workers.ts';
+import { version } from '../../core/version.ts';
+import { resultsVersion, type SessionLine } from '../search/swarm_results.ts';
+import type { RunSettings } from './worker_pool.ts';
 import { recordOutcome, type TestOutcome } from './suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
@@ -46,11 +54,20 @@ import { detailsBesides, formatExplanation } from './explanation_text.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
-  /** The number of new seeds to run, after the saved seeds that failed before. */
-  readonly seeds: number;
+  /** The number of new seeds to run, after the saved seeds that failed before. Required without `timeMs`. */
+  readonly seeds?: number;
+  /** The wall time after which no further new seed starts (default: no limit). At least one always runs. */
+  readonly timeMs?: number;
+  /**
+   * The number of threads that run seeds and shrink, including the test's own. DETCD_JOBS overrides any value
+   * but 1. By default, a test that takes more than a few seconds shares the cores with the other `simTest`s that
+   * are running. Each further thread evaluates the test file again, or `file` if that is given, and has its own
+   * copy of that file's variables. The result does not depend on the number.
+   */
+  readonly jobs?: number;
   /** The first new seed (default 1). */
   readonly from?: number;
-  /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10). */
+  /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10, unless `timeMs` ends the test first). */
   readonly goals?: boolean;
   /**
    * The file whose default export is the scenario, relative to the working directory or else to the test. The
@@ -59,7 +76,7 @@ export interface SimTestOptions extends RunOverrides {
    * is a modified copy. Jest cannot load the file again, so there it only adds the command.
    */
   readonly file?: string;
-  /** The wall-time limit for the whole test (default: 10 s per seed plus 100 s, or 30 min with `crashPoints`). */
+  /** The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30 min with `crashPoints`). */
   readonly timeoutMs?: number;
   /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
   readonly shrinkAttempts?: number;
@@ -76,7 +93,9 @@ export interface SimTestOptions extends RunOverrides {
 }
 
 const optionsSchema = overridesSchema.extend({
-  seeds: wholeNumber(0),
+  seeds: wholeNumber(0).optional(),
+  timeMs: wholeNumber(1).optional(),
+  jobs: wholeNumber(1, jobsMax).optional(),
   from: wholeNumber(0).optional(),
   goals: z.boolean().optional(),
   file: z.string().optional(),
@@ -100,16 +119,19 @@ export class SimTestError extends Error {
 
 const msPerSeed = 10_000;
 const crashPointsMs = 1_800_000;
+/** The time for the last seed, shrinking and the report, after `timeMs` has passed. */
+const overtimeMs = 600_000;
 
 /** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
 const goalSeedsMin = 10;
 
 /**
  * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
- * then new ones. The first seed that fails is added to that file and shrunk, and its report is written to
- * `runs/`, where `index.html` lists all tests. The test also fails if it is inconclusive: a property read only empty data, a kind of operation
- * never succeeded, or no fault was injected. A pass prints one line. DETCD_SEED=N runs only that seed. Throws
- * UsageError if an option or the scenario is invalid.
+ * then new ones, on all free cores. The first seed that fails is added to that file and shrunk, and its report is
+ * written to `runs/`, where `index.html` lists all tests. The test also fails if it is inconclusive: a property
+ * read only empty data, a kind of operation never succeeded, or no fault was injected. A pass prints one line, and
+ * a long test prints its progress. DETCD_SEED=N runs only that seed, and DETCD_SHARD=I/N part I of N of the seeds.
+ * Throws UsageError if an option or the scenario is invalid.
  *
  * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
  * survives their crashes, which can hide a bug. Declare a program's state inside its function.
@@ -166,10 +188,12 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
       given === undefined
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
-    const timeoutMs =
-      options.timeoutMs ?? (options.crashPoints ? crashPointsMs : msPerSeed * (options.seeds + 10));
+    if (options.seeds === undefined && options.timeMs === undefined)
+      throw new UsageError(`${subject}: \`seeds\` is missing. Give a number of seeds, a time budget \`timeMs\`, or both.`, ['seeds']);
+    const collect = activeCollector();
+    if (collect !== undefined) return collect(name, options, scenario);
     const { frame, file } = callerOf(simTest);
-    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMs, neverMs);
+    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options), neverMs);
     const occurrence = count(declarationCounts, JSON.stringify([file, name]));
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
@@ -178,13 +202,15 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
           { path: testPath, name: fullName, occurrence },
           { ...outcome, summary: textWithoutCredentials(outcome.summary) },
         );
-      record({ status: 'unfinished', summary: 'The test is still running, or its process was stopped.' });
+      const summary = 'The test is still running, or its process was stopped';
+      record({ status: 'unfinished', summary: `${summary}.` });
+      const onProgress = (progress: string): void => record({ status: 'unfinished', summary: `${summary}: ${progress}` });
       try {
         if (options.file !== undefined && runner !== 'jest')
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
         record({
           status: 'passed',
-          summary: await runSimTest(name, options, scenario, testPath, runner, fullName),
+          summary: await runSimTest(name, options, scenario, testPath, { runner, fullName, occurrence, onProgress }),
         });
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
@@ -195,6 +221,12 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
       }
     });
   };
+}
+
+function timeoutMsOf({ timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions): number {
+  if (timeoutMs !== undefined) return timeoutMs;
+  if (crashPoints) return (timeMs ?? 0) + crashPointsMs;
+  return timeMs === undefined ? msPerSeed * (seeds + 10) : timeMs + overtimeMs;
 }
 
 const runsDirectory = 'runs';
@@ -217,102 +249,251 @@ function errorWith(outcome: TestOutcome, message: string): SimTestError {
   return error;
 }
 
+/** Where a test is declared. */
+export interface TestContext {
+  readonly runner: RunnerName;
+  /** The test's name with those of its suites. */
+  readonly fullName: string;
+  /** Tells apart the tests of one file that have the same name. */
+  readonly occurrence: number;
+  readonly onProgress: (progress: string) => void;
+}
+
 /** Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError. */
 export async function runSimTest(
   name: string,
   options: SimTestOptions,
   given: object,
   testPath: string,
-  runner: RunnerName = 'vitest',
-  fullName = name,
+  { runner = 'vitest', fullName = name, occurrence = 1, onProgress = () => undefined }: Partial<TestContext> = {},
 ): Promise<string> {
-  const scenarioFile = options.file === undefined ? undefined : findScenarioFile(options.file, testPath);
-  // Jest's `require` cannot load ES modules, which a reload needs.
-  const scenario =
-    scenarioFile === undefined || runner === 'jest'
-      ? completeScenario(given, scenarioFile ?? testPath)
-      : loadScenario(scenarioFile).scenario;
-  const corpusFile = corpusPath(testPath);
-  const corpus = readCorpus(corpusFile);
-  const known = entriesOf(corpus, fullName).map(seedOf);
-  const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
-  const seeds = seedsFor(options, known);
-  if (seeds.length === 0) {
-    throw new SimTestError(
-      `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has no seeds for this test`,
-    );
+  const test = new RunningTest(name, options, given, testPath, { runner, fullName, occurrence, onProgress });
+  try {
+    return await test.run();
+  } finally {
+    test.close();
   }
-  const results: SwarmResult[] = [];
-  const warnings = new Set<string>();
-  const runSeed = seedRunner();
-  const searches: CrashPointSearch[] = [];
-  for (const seed of seeds) {
-    const seeded = requestFor(scenario, seed, options);
-    const search = await searchCrashPoints(seeded, options); // oxlint-disable-line no-await-in-loop
-    if (search !== null) searches.push(search);
+}
+
+/** A seed that did not pass. */
+type FailedSeed = CheckedRun & { readonly request: RunRequest; readonly search: CrashPointSearch | null };
+
+class RunningTest {
+  private readonly name: string;
+  private readonly options: SimTestOptions;
+  private readonly testPath: string;
+  private readonly context: TestContext;
+  private readonly scenarioFile: string | undefined;
+  private readonly scenario: CompleteScenario;
+  private readonly corpusFile: string;
+  private readonly corpus: ReturnType<typeof readCorpus>;
+  private readonly seeds: TestSeeds;
+  private readonly progress: TestProgress;
+  private readonly workers: TestWorkers;
+  private readonly searches: CrashPointSearch[] = [];
+  private readonly runChecked = checkedRunner((wallMs) => this.workers.noteRun(wallMs));
+
+  constructor(name: string, options: SimTestOptions, given: object, testPath: string, context: TestContext) {
+    [this.name, this.options, this.testPath, this.context] = [name, options, testPath, context];
+    const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
+    const scenarioFile = (this.scenarioFile = file === undefined ? undefined : findScenarioFile(file, testPath));
+    // Jest's `require` cannot load ES modules, which a reload needs.
+    const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
+    this.scenario =
+      loadedFile === undefined
+        ? completeScenario(given, scenarioFile ?? testPath)
+        : loadScenario(loadedFile).scenario;
+    this.corpusFile = corpusPath(testPath);
+    this.corpus = readCorpus(this.corpusFile);
+    // A part of the seeds need not find a known bug.
+    this.seeds = seedsOfTest(entriesOf(this.corpus, context.fullName).map(seedOf), from, seeds, finds === undefined);
+    const jobs = jobsOfEnvironment() ?? options.jobs;
+    const isSingle = options.jobs === 1 || isDebugging();
+    this.progress = new TestProgress({
+      name,
+      seeds: this.seedCount,
+      timeMs,
+      open: () => this.openResults(),
+      keepsResults: this.seeds.shard.count > 1,
+      onProgress: context.onProgress,
+    });
+    this.workers = new TestWorkers({
+      name: this.scenario.name,
+      path: loadedFile ?? this.address,
+      settings: this.settings,
+      jobs: isSingle || crashPoints !== false ? 1 : jobs,
+      onUnusable: (reason) => this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
+    });
+  }
+
+  async run(): Promise<string> {
+    const { name, seeds, options, workers, progress } = this;
+    if (this.seedCount === 0) {
+      if (seeds.shard.count === 1 || (options.seeds === 0 && entriesOf(this.corpus, this.context.fullName).length === 0))
+        throw new SimTestError(
+          `there is nothing to run: \`seeds\` is 0, and ${this.corpusFile} has no seeds for this test`,
+        );
+      printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
+      return 'Other shards have all of its seeds.';
+    }
+    const { passes, failure } = await searchSeeds({
+      ...seeds,
+      timeMs: options.timeMs ?? Infinity,
+      workers,
+      runHere: (seed) => this.runSeed(seed),
+      onResult: (result) => progress.add(result, workers.jobs),
+    });
+    if (failure === undefined) return this.confirmPass(passes);
+    if (failure.problem === null && isSought(failure.file.info.verdict, options))
+      return `Seed ${failure.request.seed} found the known bug.`;
+    throw this.errorFor(failure);
+  }
+
+  close(): void {
+    this.workers.close();
+    this.progress.close();
+  }
+
+  private get seedCount(): number {
+    return this.seeds.saved.length + this.seeds.freshCount;
+  }
+
+  private get relativePath(): string {
+    return relative(process.cwd(), this.testPath).replaceAll('\\', '/');
+  }
+
+  /** The test as the CLI names it. */
+  private get address(): string {
+    return `${this.relativePath}#${this.context.fullName}`;
+  }
+
+  /** The options that override the scenario's settings. */
+  private get settings(): RunSettings {
+    const overrides = Object.entries(this.options).filter(
+      ([key, value]) => key in overridesSchema.shape && value !== undefined,
+    );
+    return { bugs: [], ...Object.fromEntries(overrides) };
+  }
+
+  /** Whether each goal must be reached once all seeds have run. */
+  private get hasGoals(): boolean {
+    const { goals, seeds = 0 } = this.options;
+    return goals ?? seeds >= goalSeedsMin;
+  }
+
+  private openResults(): { directory: string; session: SessionLine } {
+    const { scenario, testPath, context, seedCount } = this;
+    const preferred = join(runsDirectory, basename(testPath), slugOf(context.fullName));
+    const source = { path: this.scenarioFile ?? this.address, crc32c: sourceOf(this.scenarioFile ?? testPath).crc32c };
+    return {
+      directory: claimDirectory(preferred, [testPath, context.fullName, context.occurrence]),
+      session: {
+        kind: 'detcd swarm',
+        version: resultsVersion,
+        build: version,
+        ...this.settings,
+        scenarios: [scenario.name],
+        sources: { [scenario.name]: source },
+        goalRuns: this.hasGoals ? Math.min(this.options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
+        jobs: this.workers.jobs,
+        shard: this.seeds.shard,
+        ...(this.options.timeMs === undefined && { runs: seedCount }),
+      },
+    };
+  }
+
+  private async runSeed(seed: string): Promise<SeedOutcome<FailedSeed>> {
+    const { options, scenario, corpusFile, corpus } = this;
+    const startMs = performance.now();
+    const seeded = { ...this.settings, scenario, seed };
+    const search = await searchCrashPoints(seeded, options);
+    if (search !== null) this.searches.push(search);
     const request =
       search === null
-        ? withStoredFaults(seeded, corpusFile, fullName, corpus)
+        ? withStoredFaults(seeded, corpusFile, this.context.fullName, corpus)
         : runToReport(search, seeded, options);
-    const { file, problem } = runSeed(request);
-    for (const line of warningLines(file?.info ?? {})) warnings.add(line);
-    if (problem !== null || !file.info.verdict.passed) {
-      if (problem === null && isSought(file.info.verdict, options))
-        return `Seed ${seed} found the known bug.`;
-      if (search === null) saveRegression(corpusFile, fullName, seed, file?.info);
-      const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
-      // Test runners treat the name filter as a regular expression.
-      const command = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
-      const directory = problem === null ? directoryFor(testPath, name, seed) : '';
-      const [headline, ...details] =
-        problem === null ? explainFailure(request, file, options, fullName, directory) : problem;
-      const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-      if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
-      else if (request.faultSchedule !== undefined)
-        lines.push(
-          `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${fullName}" in that file.`,
-        );
-      if (problem === null) lines.push(...warningLines(file.info));
-      lines.push(`reproduce: DETCD_SEED=${seed} ${command}`);
-      const named = scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
-      if (file !== null && named !== null && request.faultSchedule === undefined)
-        lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
-      const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
-      const report = problem === null ? reportIn(directory) : undefined;
-      throw errorWith({ status, summary: `Seed ${seed}: ${headline}`, report }, lines.join('\n'));
-    }
-    results.push(resultOf(file, false, { wallMs: 0, endedMs: 0 }));
-    for (const { goal, reached } of file.info.sometimes) if (reached) missed.delete(goal);
-    // Yield to the event loop, so that the test runner can report progress and enforce its timeout.
-    await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
+    const run = this.runChecked(request);
+    const failure = { ...run, request, search };
+    if (run.problem !== null) return { result: null, failure };
+    const result = resultOf(run.file, false, { wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
+    return result.passed ? { result } : { result, failure };
   }
-  const isWhole = process.env['DETCD_SEED'] === undefined && options.seeds > 0;
-  const reasons = inconclusiveReasons(
-    searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(results),
-    isWhole ? 'test' : 'sample',
-  );
-  if (reasons.length > 0) {
-    const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
-    const summary = reasons.map(({ message }) => message).join('\n');
-    throw errorWith(
-      { status: 'inconclusive', summary },
-      [`inconclusive after ${plural(seeds.length, 'seed')}:`, ...lines].join('\n'),
+
+  /** Saves, shrinks and explains a failing seed. */
+  private errorFor({ request, search, file, problem }: FailedSeed): SimTestError {
+    const { name, scenario, corpusFile, context } = this;
+    const { seed } = request;
+    if (search === null) saveRegression(corpusFile, context.fullName, seed, file?.info);
+    // Test runners treat the name filter as a regular expression.
+    const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+    const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
+    const [headline, ...details] =
+      problem === null ? explainFailure(request, file, this.shrinkOptions(request), context.fullName, directory) : problem;
+    const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
+    if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
+    else if (request.faultSchedule !== undefined)
+      lines.push(
+        `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${context.fullName}" in that file.`,
+      );
+    if (problem === null) lines.push(...warningLines(file.info));
+    lines.push(`reproduce: DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`);
+    const named = this.scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
+    if (file !== null && named !== null && request.faultSchedule === undefined)
+      lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
+    const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
+    const report = problem === null ? reportIn(directory) : undefined;
+    return errorWith({ status, summary: `Seed ${seed}: ${headline}`, report }, lines.join('\n'));
+  }
+
+  private shrinkOptions(request: RunRequest): ShrinkOptions {
+    const { shrinkAttempts: attempts = 50 } = this.options;
+    const of = attempts === Infinity ? '' : ` of at most ${attempts}`;
+    let lastMs = performance.now();
+    return {
+      attempts,
+      parallel: (search) => this.workers.shrinker(request, search, attempts),
+      onRun: ({ tried }) => {
+        this.workers.noteRun(performance.now() - lastMs);
+        lastMs = performance.now();
+        this.progress.update(`shrinking seed ${request.seed}, attempt ${tried}${of}`);
+      },
+    };
+  }
+
+  /** Prints and returns the summary of a test in which no seed failed. Throws unless it has earned its pass. */
+  private confirmPass(passes: readonly SwarmResult[]): string {
+    const { name, options, searches } = this;
+    const { number, count } = this.seeds.shard;
+    const seeds = plural(passes.length, 'seed');
+    const isWhole = process.env['DETCD_SEED'] === undefined && count === 1;
+    const reasons = inconclusiveReasons(
+      searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(passes),
+      isWhole && options.seeds !== 0 ? 'test' : 'sample',
     );
+    if (reasons.length > 0) {
+      const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
+      const summary = reasons.map(({ message }) => message).join('\n');
+      throw errorWith({ status: 'inconclusive', summary }, [`inconclusive after ${seeds}:`, ...lines].join('\n'));
+    }
+    if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
+      const summary = summarizeSearch(searches[0]);
+      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
+    }
+    if (options.finds !== undefined)
+      throw new SimTestError(`none of ${passes.length} seeds found ${String(options.finds)}`);
+    const isOutOfTime = passes.length < this.seedCount;
+    const reached = new Set(passes.flatMap((result) => result.reached));
+    const missed = this.scenario.sometimes.map(({ goal }) => goal).filter((goal) => !reached.has(goal));
+    if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
+      throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
+    const summary = [
+      `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(options.timeMs ?? 0)}` : ''}`,
+      searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
+    ].join(', ');
+    const warnings = new Set(passes.flatMap(warningLines));
+    printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
+    return summary;
   }
-  if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
-    const summary = summarizeSearch(searches[0]);
-    throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
-  }
-  if (options.finds !== undefined)
-    throw new SimTestError(`none of ${seeds.length} seeds found ${String(options.finds)}`);
-  const checksGoals =
-    process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
-  if (checksGoals && missed.size > 0) {
-    throw new SimTestError(`none of ${options.seeds} seeds reached this goal: ${[...missed].join('; ')}`);
-  }
-  const summary = `${plural(seeds.length, 'seed')}, ${searches.length > 0 ? summarizeSearch(...searches) : summarizePass(results)}`;
-  printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
-  return summary;
 }
 
 /** Tries all crash points of a seed. Returns null unless the test has the `crashPoints` option. */
@@ -337,20 +518,8 @@ function runToReport(
   return failure?.request ?? { ...request, faultSchedule: [] };
 }
 
-function seedsFor({ seeds, from = 1 }: SimTestOptions, known: readonly string[]): readonly string[] {
-  const only = process.env['DETCD_SEED'];
-  if (only !== undefined) return [only];
-  const fresh = Array.from({ length: seeds }, (_, at) => String(from + at));
-  return [...known, ...fresh.filter((seed) => !known.includes(seed))];
-}
-
-function requestFor(scenario: CompleteScenario, seed: string, options: SimTestOptions): RunRequest {
-  const overrides = Object.entries(options).filter(([key]) => key in overridesSchema.shape);
-  return { ...Object.fromEntries(overrides), scenario, seed };
-}
-
 /** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
-type SeedOutcome =
+type CheckedRun =
   | { readonly file: RunFile; readonly problem: null }
   | { readonly file: RunFile | null; readonly problem: readonly string[] };
 
@@ -360,16 +529,24 @@ const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
 /**
  * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
  * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
- * later seed fails, it repeats both that seed and the first one.
+ * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
  */
-function seedRunner(): (request: RunRequest) => SeedOutcome {
+function checkedRunner(onRun: (wallMs: number) => void): (request: RunRequest) => CheckedRun {
   let first: readonly [RunRequest, RunFile] | undefined;
+  const timed = <Result>(run: () => Result): Result => {
+    const startMs = performance.now();
+    const result = run();
+    onRun(performance.now() - startMs);
+    return result;
+  };
   return (request) => {
     try {
-      const file = runScenario(request);
+      const file = timed(() => runScenario(request));
       if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
+      const repeat = (): string[] | null => findDivergence(request, file);
+      // A failure is repeated in a new thread, so its time says nothing about later runs.
       const problem =
-        findDivergence(request, file) ?? (first === undefined ? null : findDivergence(...first));
+        (file.info.verdict.passed ? timed(repeat) : repeat()) ?? (first === undefined ? null : findDivergence(...first));
       first ??= [request, file];
       return problem === null ? { file, problem: null } : { file, problem };
     } catch (error) {
@@ -393,7 +570,7 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
 function explainFailure(
   request: RunRequest,
   file: RunFile,
-  { shrinkAttempts = 50 }: SimTestOptions,
+  options: ShrinkOptions,
   test: string,
   directory: string,
 ): string[] {
@@ -408,7 +585,7 @@ function explainFailure(
       writeTimeline(file, directory),
     ];
   }
-  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkAttempts, test);
+  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, options, test);
   // The message describes the run that the report shows.
   const { explanation, verdict } = shrunk.file.info;
   const shown = verdict.violations[0] ?? violation;
@@ -426,16 +603,16 @@ function explainFailure(
 function shrinkFailure(
   request: RunRequest,
   original: RunFile,
-  attempts: number,
+  options: ShrinkOptions,
   test: string,
 ): { file: RunFile; lines: string[] } {
   try {
-    const shrunk = shrink(request, { attempts });
+    const shrunk = shrink(request, { ...options, original });
     const file = explainedShrunk(request, shrunk, { test });
     const lines = describeShrinking(file.info, shrunk);
     if (!shrunk.exhausted)
       lines.push(
-        `Shrinking stopped after ${plural(attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
+        `Shrinking stopped after ${plural(options.attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
       );
     return { file, lines };
   } catch (error) {
@@ -454,8 +631,7 @@ const failureCounts = new Map<string, number>();
 /** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
 function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
-  const words = name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test'];
-  const preferred = join(runsDirectory, basename(testPath), `${words.join('-').slice(0, 80)}-${seed}`);
+  const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${seed}`);
   return claimDirectory(preferred, [key, count(failureCounts, key)]);
 }
 

@@ -1,7 +1,7 @@
 /** Reads, finds and appends to the files of a swarm's results. */
 import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { SwarmResult } from '../search/swarm.ts';
+import type { Shard, SwarmResult } from '../search/swarm.ts';
 import {
   parseResults,
   ResultsError,
@@ -14,6 +14,19 @@ import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
 
 export const resultsExtension = '.jsonl';
+
+/** Parses a shard such as `2/8`. Throws UsageError. */
+export function parseShard(given: string): Shard {
+  const match = /^(\d{1,6})\/(\d{1,6})$/.exec(given);
+  const shard = { number: Number(match?.[1]), count: Number(match?.[2]) };
+  if (match !== null && shard.number >= 1 && shard.number <= shard.count) return shard;
+  throw new UsageError(`expected I/N with I from 1 to N, such as 2/8, got "${given}".`);
+}
+
+/** Returns the name of a shard's results file, so that the files of all shards can share a directory. */
+export function resultsFileName({ number, count }: Shard): string {
+  return count === 1 ? `results${resultsExtension}` : `results-${number}-of-${count}${resultsExtension}`;
+}
 
 /**
  * Reads a file of results. An unfinished last line is left out. Throws UsageError that names the file and the

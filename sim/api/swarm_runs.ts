@@ -1,9 +1,4 @@
-/**
- * Executes a swarm's runs in worker threads. A run counts as failed if it throws, times out or kills its
- * thread. A lost thread is restarted for the next run.
- */
-import type { Worker } from 'node:worker_threads';
-import { startThread } from '../../core/serve/config/package_root.ts';
+/** Executes a swarm's runs. A run counts as failed if it throws, times out or kills its thread. */
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
 import {
@@ -16,16 +11,18 @@ import {
 } from '../search/swarm.ts';
 import type { RunOptions } from '../trace/run_info.ts';
 import { UsageError } from '../base/usage_error.ts';
-import { msg, verbatim, type StructuredMessage } from '../base/message.ts';
-import { createViolation, type Violation } from '../trace/violation.ts';
+import { verbatim } from '../base/message.ts';
+import { createViolation } from '../trace/violation.ts';
 import { layoutOf } from '../run/layout.ts';
 import { locate } from '../run/location.ts';
 import { explainModuleState, notReproducible } from './confirm.ts';
-
-export type RunOutcome =
-  | { readonly kind: 'result'; readonly result: SwarmResult }
-  /** The run killed its thread, or timed out. */
-  | { readonly kind: 'lost'; readonly violation: Violation; readonly wallMs: number };
+import {
+  describeError,
+  PoolThread,
+  type RunOutcome,
+  type RunSettings,
+  type WorkerSettings,
+} from './worker_pool.ts';
 
 /** Executes one run at a time. */
 export interface Runner {
@@ -34,13 +31,11 @@ export interface Runner {
   stop(): Promise<void>;
 }
 
-const killed = 'run/thread-survives';
-
 /** A runner with its own worker thread, which it restarts if a run kills it. */
 export class ThreadRunner implements Runner {
   private readonly settings: WorkerSettings;
   private readonly runLimitMs: number;
-  private worker: Worker | null = null;
+  private readonly thread = new PoolThread();
   /** The failures that have recurred in a new thread, by scenario and signature. */
   private readonly confirmed = new Set<string>();
 
@@ -56,17 +51,20 @@ export class ThreadRunner implements Runner {
    * deterministic.
    */
   async run(run: SwarmRun): Promise<RunOutcome> {
-    const first = await this.runOnce(run);
+    const first = await this.thread.run(this.settings, run, this.runLimitMs);
     if (first.kind === 'lost' || first.result.passed || run.canary) return first;
     const key = failureKey(first.result);
     if (this.confirmed.has(key)) return first;
-    await this.stop();
-    const second = await this.runOnce(run);
+    // Keep the first thread, because a new one needs many runs to become as fast.
+    const fresh = new PoolThread();
+    const second = await fresh.run(this.settings, run, this.runLimitMs);
+    await fresh.stop();
     if (second.kind === 'lost') return second;
     if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
       this.confirmed.add(key);
-      return second;
+      return first;
     }
+    await this.stop();
     return {
       kind: 'result',
       result: brokenResult(run, first.result, notReproducible(run.seed), {
@@ -76,93 +74,13 @@ export class ThreadRunner implements Runner {
     };
   }
 
-  private runOnce(run: SwarmRun): Promise<RunOutcome> {
-    const worker = (this.worker ??= startThread('swarm', { workerData: this.settings }));
-    const startMs = performance.now();
-    return new Promise((resolve) => {
-      const end = (outcome: RunOutcome): void => {
-        stopWaiting();
-        // Remove only these listeners, because a Worker also has internal ones.
-        worker.off('message', onMessage).off('error', onError).off('exit', onExit);
-        resolve(outcome);
-      };
-      const lose = (id: string, reason: StructuredMessage): void => {
-        this.worker = null;
-        end({
-          kind: 'lost',
-          violation: createViolation(id, reason, 0),
-          wallMs: Math.round(performance.now() - startMs),
-        });
-      };
-      const stopWaiting = setActiveTimeout(this.runLimitMs, () => {
-        lose(
-          'run/terminates',
-          msg('run/timed-out', 'the run exceeded {seconds} s of wall time', {
-            seconds: this.runLimitMs / 1000,
-          }),
-        );
-        void worker.terminate();
-      });
-      const onMessage = (result: SwarmResult): void => end({ kind: 'result', result });
-      const onError = (error: Error): void => lose(killed, verbatim(describeError(error)));
-      const onExit = (code: number): void =>
-        lose(killed, msg('run/thread-exited', 'the thread ended with code {code}', { code }));
-      worker.on('message', onMessage).on('error', onError).on('exit', onExit);
-      // oxlint-disable-next-line unicorn/require-post-message-target-origin
-      worker.postMessage(run);
-    });
-  }
-
-  async stop(): Promise<void> {
-    await this.worker?.terminate();
-    this.worker = null;
+  stop(): Promise<void> {
+    return this.thread.stop();
   }
 }
 
 function failureKey({ scenario, failures }: SwarmResult): string {
   return `${scenario} ${failures[0]?.signature ?? ''}`;
-}
-
-const tickMs = 1000;
-
-/**
- * Calls `over` after `ms` of wall time, not counting time during which the process was suspended (Ctrl+Z or
- * system sleep). `now` is a clock in milliseconds. Returns a function that cancels the timer.
- */
-export function setActiveTimeout(
-  ms: number,
-  over: () => void,
-  now = (): number => performance.now(),
-): () => void {
-  const everyMs = Math.min(ms, tickMs);
-  let leftMs = ms;
-  let lastMs = now();
-  const timer = setInterval(() => {
-    const nowMs = now();
-    // A very late tick means that the process was suspended, so count at most two intervals.
-    leftMs -= Math.min(nowMs - lastMs, 2 * everyMs);
-    lastMs = nowMs;
-    if (leftMs > 0) return;
-    clearInterval(timer);
-    over();
-  }, everyMs);
-  return () => clearInterval(timer);
-}
-
-/** The settings that all runs of a campaign share. They are sent to every worker. */
-export interface RunSettings {
-  readonly members?: number;
-  readonly clients?: number;
-  readonly durationMs?: number;
-  readonly bugs: readonly string[];
-  readonly etcd?: string;
-}
-
-export interface WorkerSettings extends RunSettings {
-  /**
-   * The scenarios that are not built in: the name, the path as the user wrote it, and its bundle.
-   */
-  readonly files: readonly { readonly name: string; readonly path: string; readonly module: string }[];
 }
 
 /** Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. */
@@ -209,11 +127,6 @@ export function optionsFor(run: SwarmRun, scenario: CompleteScenario, settings: 
 function originOf(frames: readonly string[]): string | undefined {
   const names = frames.flatMap((frame) => /^at (.+) \(/.exec(frame)?.[1] ?? []);
   return names.find((name) => !/^(?:assert|unreachable)/.test(name));
-}
-
-function describeError(error: unknown): string {
-  if (error instanceof UsageError) return error.message;
-  return error instanceof Error ? `${error.name}: ${error.message}` : `threw ${String(error)}`;
 }
 
 /** Function names without folders, which differ between machines. */

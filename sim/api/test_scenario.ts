@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../base/input.ts';
-import { overridesSchema } from './run_request.ts';
+import { overridesSchema } from './run_overrides.ts';
 
 /** Imports an absolute path as the test file would, so that both get the same instance of the module. */
 export type ImportModule = (path: string) => Promise<{ readonly default?: object }>;

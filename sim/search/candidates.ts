@@ -119,24 +119,29 @@ export interface SearchOptions {
   readonly attempts: number;
   /** Called after every run. */
   readonly onRun?: (search: Search) => void;
-  /**
-   * Runs candidates in parallel (default: sequentially). It is read again for each attempt, so it may change.
-   */
-  readonly parallel?: ParallelRunner | undefined;
+  /** Called before each candidate, until it returns what runs candidates in parallel (default: nothing does). */
+  readonly parallel?: (search: Search) => ParallelRunner | undefined;
 }
 
-/** Runs several candidates in parallel. */
+/** What the search needs to know of a candidate's run. */
+export interface CandidateResult {
+  /** Null if the run threw. */
+  readonly violations: readonly Violation[] | null;
+  /** The run, if it has the target violation. */
+  readonly file: RunFile | null;
+}
+
+/**
+ * Runs candidates ahead of the search, which still considers them one by one. So the result of a search does not
+ * depend on the number of threads, or on which of them is faster.
+ */
 export interface ParallelRunner {
-  /** The number of candidates per batch. */
+  /** The most candidates that it can run at the same time. */
   readonly width: number;
-  /**
-   * Returns the first candidate in list order that has the target violation, with its run, or null if none
-   * has. The result must not depend on which candidate finishes first.
-   */
-  first(
-    candidates: readonly ShrinkCase[],
-    target: string,
-  ): { readonly position: number; readonly file: RunFile } | null;
+  /** Starts as many of these candidates as it can, in order. */
+  start(candidates: readonly ShrinkCase[]): void;
+  /** Returns the result of a candidate that it has started, or undefined if the search must run it. */
+  take(candidate: ShrinkCase): CandidateResult | undefined;
 }
 
 /** Holds the smallest failing run so far, and tries candidates to replace it. */
@@ -152,6 +157,7 @@ export class Search {
   pass = '';
   private readonly base: RunRequest;
   private readonly options: SearchOptions;
+  private parallel: ParallelRunner | undefined;
   /** The JSON of each rejected candidate. */
   private readonly rejected = new Set<string>();
   /** The violations of each control run so far, by the JSON of its case. Null if it threw. */
@@ -187,45 +193,49 @@ export class Search {
    * reject a run that reproduces the violation.
    */
   attemptFirst(candidates: Iterable<ShrinkCase>, allows: RunFilter = () => true): number {
-    const { parallel } = this.options;
-    const now = JSON.stringify(this.current);
-    const width = parallel?.width ?? 1;
-    let window: Candidate[] = [];
+    const untried = this.untried(candidates);
+    const queue: Candidate[] = [];
+    while (!this.over) {
+      this.parallel ??= this.options.parallel?.(this);
+      const wanted = Math.min(1 + (this.parallel?.width ?? 0), this.options.attempts - this.tried);
+      for (let next; queue.length < wanted && (next = untried.next()).done !== true; ) queue.push(next.value);
+      const first = queue.shift();
+      if (first === undefined) break;
+      const { candidate, key, position } = first;
+      // Threads that are left over start the control runs, which are needed if the candidate reproduces.
+      const controls = [candidate, this.original.case]
+        .filter(({ faultSchedule }) => !faultSchedule.every(isAnnotation))
+        .map(withoutFaults)
+        .filter((control) => !this.controls.has(JSON.stringify(control)));
+      const { file } = this.run(candidate, [...queue.map((each) => each.candidate), ...controls]);
+      this.tried++;
+      const isAccepted = file !== null && allows(file) && this.isSameFailure(candidate, file);
+      if (isAccepted) this.accept(candidate, file);
+      else this.rejected.add(key);
+      this.options.onRun?.(this);
+      if (isAccepted) return position;
+    }
+    return -1;
+  }
+
+  private *untried(candidates: Iterable<ShrinkCase>): Generator<Candidate, void, undefined> {
+    const seen = new Set([JSON.stringify(this.current)]);
     let position = -1;
     for (const candidate of candidates) {
       position++;
-      if (this.over) return -1;
       const key = JSON.stringify(candidate);
-      if (key === now || this.rejected.has(key) || window.some((each) => each.key === key)) continue;
-      window.push({ candidate, key, position });
-      // A window of parallel candidates never exceeds the remaining budget. Otherwise the result would depend
-      // on the number of threads.
-      if (window.length < Math.min(width, this.options.attempts - this.tried)) continue;
-      const found = this.tryWindow(window, allows);
-      if (found >= 0) return found;
-      window = [];
+      if (seen.has(key) || this.rejected.has(key)) continue;
+      seen.add(key);
+      yield { candidate, key, position };
     }
-    return window.length === 0 ? -1 : this.tryWindow(window, allows);
   }
 
-  private tryWindow(window: readonly Candidate[], allows: RunFilter): number {
-    const { parallel } = this.options;
-    const found =
-      parallel === undefined || window.length === 1
-        ? this.runOne((window[0] as Candidate).candidate)
-        : parallel.first(
-            window.map(({ candidate }) => candidate),
-            this.target,
-          );
-    const tried = window.slice(0, found === null ? window.length : found.position + 1);
-    const last = tried.at(-1) as Candidate;
-    this.tried += tried.length;
-    const isAccepted = found !== null && allows(found.file) && this.isSameFailure(last.candidate, found.file);
-    for (const each of tried) if (!isAccepted || each !== last) this.rejected.add(each.key);
-    if (isAccepted) this.accept(last.candidate, found.file);
-    this.options.onRun?.(this);
-    if (isAccepted) return last.position;
-    return tried.length < window.length ? this.tryWindow(window.slice(tried.length), allows) : -1;
+  /** Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`. */
+  private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[] = []): CandidateResult {
+    const result = this.parallel?.take(candidate);
+    if (result !== undefined) return result;
+    this.parallel?.start(ahead);
+    return tryCandidate(this.base, candidate, this.target);
   }
 
   /**
@@ -246,15 +256,14 @@ export class Search {
   /** If the run has no faults, records it as its own control run, which saves running it again. */
   private noteControl(from: ShrinkCase, { faultSchedule, verdict }: RunInfo): void {
     if (faultSchedule.every(isAnnotation))
-      this.controls.set(JSON.stringify({ ...from, faultSchedule: [] }), verdict.violations);
+      this.controls.set(JSON.stringify(withoutFaults(from)), verdict.violations);
   }
 
   /** Returns the violations that a case has without its faults, or null if that run throws. */
   controlOf(from: ShrinkCase): readonly Violation[] | null {
-    const control = { ...from, faultSchedule: [] };
+    const control = withoutFaults(from);
     const key = JSON.stringify(control);
-    if (!this.controls.has(key))
-      this.controls.set(key, runCandidate(this.base, control)?.info.verdict.violations ?? null);
+    if (!this.controls.has(key)) this.controls.set(key, this.run(control).violations);
     return this.controls.get(key) ?? null;
   }
 
@@ -267,14 +276,9 @@ export class Search {
     this.violation = violation;
     this.accepted++;
   }
-
-  private runOne(candidate: ShrinkCase): { readonly position: number; readonly file: RunFile } | null {
-    const file = runCandidate(this.base, candidate);
-    return file !== null && findViolation(file.info, this.target) !== undefined
-      ? { position: 0, file }
-      : null;
-  }
 }
+
+const withoutFaults = (from: ShrinkCase): ShrinkCase => ({ ...from, faultSchedule: [] });
 
 type RunFilter = (file: RunFile) => boolean;
 
@@ -296,6 +300,15 @@ export function runCandidate(base: RunRequest, candidate: ShrinkCase): RunFile |
     if (error instanceof DeterminismError) throw error;
     return null;
   }
+}
+
+/** Like `runCandidate`, but keeps the run only if it has the violation whose `violationKey` is `target`. */
+export function tryCandidate(base: RunRequest, candidate: ShrinkCase, target: string): CandidateResult {
+  const file = runCandidate(base, candidate);
+  return {
+    violations: file?.info.verdict.violations ?? null,
+    file: file !== null && findViolation(file.info, target) !== undefined ? file : null,
+  };
 }
 
 function effective(candidate: ShrinkCase, info: RunInfo): ShrinkCase {

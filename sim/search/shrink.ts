@@ -57,6 +57,8 @@ export class ShrinkError extends Error {
 export interface ShrinkOptions extends SearchOptions {
   /** The id of the property whose violation to preserve (default: the run's first violation). */
   readonly check?: string;
+  /** The run of the request, if the caller has it. */
+  readonly original?: RunFile;
 }
 
 export interface ShrinkResult {
@@ -85,7 +87,7 @@ const pairsMax = 16;
  * ShrinkError if the original run has no violation, or if the result does not reproduce.
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
-  const original = runFailing(request, options.check);
+  const original = selectViolation(options.original ?? runScenario(request), options.check);
   const base = { ...request, faultSchedule: original.file.info.faultSchedule };
   const search = new Search(base, original.file, original.violation, options);
   const before = search.current;
@@ -112,8 +114,7 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   return { file, violation, withoutFaults, before, after, tried, accepted, exhausted, kept: [...kept] };
 }
 
-function runFailing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
-  const first = runScenario(request);
+function selectViolation(first: RunFile, check: string | undefined): { file: RunFile; violation: Violation } {
   const { violations, passed } = first.info.verdict;
   if (violations.length === 0)
     throw new ShrinkError(

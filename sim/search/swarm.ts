@@ -9,7 +9,7 @@ import { isAnnotation } from '../faults/schedule.ts';
 import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/earned_pass.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { RunInfo, RunOptions } from '../trace/run_info.ts';
+import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
 
@@ -105,6 +105,8 @@ export interface SwarmResult {
   readonly failpoints?: Readonly<Record<string, number>>;
   /** What the run exercised. Absent if it did not finish. */
   readonly activity?: Activity;
+  /** What the run could not simulate, without failing. Absent if there is nothing. */
+  readonly warnings?: readonly RunWarning[];
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];
 }
@@ -145,6 +147,7 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     faults: faultsOf(info),
     ...failpointsOf(info),
     ...(info.activity && { activity: info.activity }),
+    ...(info.warnings && { warnings: info.warnings }),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }

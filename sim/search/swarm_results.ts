@@ -7,7 +7,7 @@ import { fromText } from '../../core/base/bytes.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { MessageError, msg } from '../base/message.ts';
 import { parseUntrustedJson } from '../trace/untrusted_input.ts';
-import { activitySchema, violationSchema } from '../trace/run_info_schema.ts';
+import { activitySchema, violationSchema, warningSchema } from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 
 export const resultsVersion = 2;
@@ -100,6 +100,7 @@ const runSchema = z.object({
   faults: counts,
   failpoints: counts.optional(),
   activity: activitySchema.optional(),
+  warnings: arrayOf(warningSchema).optional(),
   failures: arrayOf(violationSchema.extend({ signature: z.string() })),
 });
 

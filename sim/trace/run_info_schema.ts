@@ -16,6 +16,9 @@ const messageFields = { messageId: name, fields: z.object({}), message: text };
 const message = z.object(messageFields);
 const sourceLine = z.object({ file: name, package: z.optional(name), line: count });
 
+/** A `RunWarning`. */
+export const warningSchema = message.extend({ location: z.optional(sourceLine) });
+
 /** The schema of a `Violation` in a trace file. */
 export const violationSchema = z.object({
   ...messageFields,
@@ -210,7 +213,7 @@ const runInfo = z.object({
   messageTypes: z.optional(arrayOf(name)),
   modules: z.optional(arrayOf(name)),
   stalledLines: z.optional(arrayOf(text)),
-  warnings: z.optional(arrayOf(message.extend({ location: z.optional(sourceLine) }))),
+  warnings: z.optional(arrayOf(warningSchema)),
   faultDescriptions: z.record(text, text).optional(),
   unscriptedOperations: z.optional(arrayOf(integer)),
   explanation: explanation.optional(),

@@ -39,7 +39,7 @@ it('`detcd list` uses data from the build and does not load the simulator', () =
 
 it('a swarm does not load what only `detcd check` needs', () => {
   expect(loadedBy('program', 'parts/check.js')).toContain('parts/history_file.js');
-  expect(loadedBy('program', 'swarm_thread.js')).not.toContain('parts/history_file.js');
+  expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_file.js');
 });
 
 it('starts with a compile cache, and without one if it is disabled or cannot be written', () => {

@@ -14,7 +14,7 @@ import { CommanderError } from 'commander';
 import { integer } from '../../cli/shared/flags.ts';
 import { CliCommand, print } from '../../cli/shared/command.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { setActiveTimeout } from '../../sim/api/swarm_runs.ts';
+import { setActiveTimeout } from '../../sim/api/worker_pool.ts';
 import { buildProgram, byHand, draw, type Mutant, mutatedDirectories, withSwitches } from './mutants.ts';
 import type { MutantRunResult, Run } from './runner.ts';
 
@@ -186,9 +186,9 @@ async function trySample(
 
 async function pack(drawn: Awaited<ReturnType<typeof draw>>, folder: string): Promise<void> {
   const change = (file: string, source: string): string => withSwitches(file, source, drawn);
-  await buildProgram(join(folder, 'dist/program'), change, ['test/mutants/swarm.ts', 'swarm_thread.js']);
+  await buildProgram(join(folder, 'dist/program'), change, ['test/mutants/swarm.ts', 'pool_thread.js']);
   mkdirSync(join(folder, 'bin'), { recursive: true });
-  writeFileSync(join(folder, 'bin/detcd.mjs'), "import '../dist/program/swarm_thread.js';\n");
+  writeFileSync(join(folder, 'bin/detcd.mjs'), "import '../dist/program/pool_thread.js';\n");
   const manifest = {
     name: 'detcd-mutants',
     version: '0.0.0',

@@ -11,4 +11,4 @@ if (isMainThread) {
   const command = new CliCommand('swarm');
   defineSwarm(command);
   process.exitCode = await command.execute(process.argv.slice(3));
-} else await import('../../sim/api/swarm_thread.ts');
+} else await import('../../sim/api/pool_thread.ts');

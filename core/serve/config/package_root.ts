@@ -21,7 +21,7 @@ function findPackageRoot(folder: URL): URL {
  * environment.
  */
 export function startThread(
-  thread: 'swarm' | 'shrink' | 'hash' | 'watchdog' | 'program',
+  thread: 'pool' | 'hash' | 'watchdog' | 'program',
   options: WorkerOptions = {},
 ): Worker {
   const cache = fileURLToPath(new URL('dist/compile_cache', packageRoot));

@@ -20,9 +20,10 @@ export interface BundleRequest {
    * The kind of output to produce:
    *
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
+   * - `test`: the same for a test file, with substitutes for its test runner's modules.
    * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
    */
-  readonly target: 'node' | 'browser';
+  readonly target: 'node' | 'test' | 'browser';
 }
 
 /** The code with its inline source map, or a message with the location of the first error. */

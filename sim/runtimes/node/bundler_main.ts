@@ -5,7 +5,7 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
-import { hoistImports, scenarioOptions } from './bundler_scenario.ts';
+import { hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
@@ -46,7 +46,7 @@ async function startEsbuild(): Promise<typeof Esbuild> {
 function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'], sourcemap: false };
-  return scenarioOptions(file);
+  return scenarioOptions(file, target === 'test');
 }
 
 function formatError({ text, location }: Esbuild.Message): string {
@@ -76,8 +76,8 @@ async function build(request: BundleRequest): Promise<BundleResult> {
       write: false,
     });
     const code = outputFiles.map(({ text }) => text).join('');
-    const adapt = { node: hoistImports, browser: String }[request.target];
-    const inputs = Object.keys(metafile.inputs).map((name) => path.resolve(folder, name));
+    const adapt = request.target === 'browser' ? String : hoistImports;
+    const inputs = Object.keys(metafile.inputs).filter((name) => !name.startsWith(`${runnerNamespace}:`)).map((name) => path.resolve(folder, name));
     const isStale = inputs.some(
       (file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs,
     );

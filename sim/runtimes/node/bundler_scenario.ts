@@ -10,8 +10,18 @@ import type { BuildOptions, Loader, PluginBuild } from 'esbuild-wasm';
 
 const quoted = JSON.stringify;
 
-/** Returns esbuild's options for the scenario `file`. Pass the output to `hoistImports`. */
-export function scenarioOptions(file: string): BuildOptions {
+/** esbuild's namespace for the substitutes of a test runner's modules. */
+export const runnerNamespace = 'test-runner';
+/** The description of the global symbol under which a test file's bundle expects its runner's functions. */
+export const substitutesKey = 'detcd: test runner';
+/** The names of the hooks of vitest, Jest and node:test, and of the objects with which they create mocks. */
+export const hooksAndMocks: readonly string[] = [
+  ...['before', 'after', 'around'].flatMap((when) => [when, `${when}All`, `${when}Each`]),
+  ...['vi', 'vitest', 'jest', 'mock'],
+];
+
+/** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
+export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
   const path = realpathSync(file);
   const url = pathToFileURL(path);
   return {
@@ -33,8 +43,31 @@ export function scenarioOptions(file: string): BuildOptions {
       js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default function () { let __detcdExports;`,
     },
     footer: { js: 'return __detcdExports; }' },
-    plugins: [{ name: 'detcd', setup: addHooks }],
+    plugins: [...(isTest ? [{ name: runnerNamespace, setup: substituteRunners }] : []), { name: 'detcd', setup: addHooks }],
   };
+}
+
+/** Replaces the functions that declare tests. vitest's other exports, such as `expect`, work without the runner. */
+function substituteRunners(build: PluginBuild): void {
+  const filter = /^(?:vitest|detcd\/vitest|node:test|@jest\/globals)$/;
+  build.onResolve({ filter }, async ({ path, resolveDir, pluginData }) => {
+    if (pluginData === 'nested') return null;
+    const options = { kind: 'import-statement', resolveDir, pluginData: 'nested' } as const;
+    const real = path === 'vitest' ? (await build.resolve(path, options)).path : '';
+    return { path, namespace: runnerNamespace, pluginData: real };
+  });
+  build.onResolve({ filter: /^file:/, namespace: runnerNamespace }, () => ({ external: true }));
+  build.onLoad({ filter, namespace: runnerNamespace }, ({ path, pluginData: real }) => {
+    // This way, vitest need not be installed where the tests are only loaded.
+    if (path === 'detcd/vitest') return { contents: "export { simTest, SimTestError } from 'detcd';" };
+    const names = ['describe', 'suite', 'it', 'test', ...hooksAndMocks].join(', ');
+    const lines = [
+      `export const { ${names} } = globalThis[Symbol.for(${quoted(substitutesKey)})];`,
+      'export default test;',
+      ...(real === '' ? [] : [`export * from ${quoted(pathToFileURL(String(real)))};`]),
+    ];
+    return { contents: lines.join('\n') };
+  });
 }
 
 function addHooks(build: PluginBuild): void {

@@ -1,29 +1,23 @@
 import { describe, expect, it } from 'vitest';
-import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
-import { caseOf, findViolation, runCandidate, type ParallelRunner } from '../../../sim/search/candidates.ts';
+import type { RunRequest } from '../../../sim/run/run.ts';
+import { type CandidateResult, caseOf, tryCandidate, type ParallelRunner } from '../../../sim/search/candidates.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { alwaysFailing } from './tiny.ts';
 
 const base: RunRequest = { scenario: alwaysFailing, seed: '1' };
 
 /** A ParallelRunner that runs each batch in reverse, to show that completion order does not matter. */
-function backwards(width: number, windows: number[] = []): ParallelRunner {
-  const recorded = { ...base, faultSchedule: runScenario(base).info.faultSchedule };
+function backwards(width: number, target: string, batches: number[]): ParallelRunner {
+  const results = new Map<string, CandidateResult>();
   return {
     width,
-    first(candidates, target) {
-      windows.push(candidates.length);
-      const files = candidates.map(() => null) as (ReturnType<typeof runCandidate> | null)[];
-      for (let i = candidates.length - 1; i >= 0; i--) {
-        const candidate = candidates[i];
-        if (candidate !== undefined) files[i] = runCandidate(recorded, candidate);
-      }
-      const position = files.findIndex(
-        (file) => file !== null && findViolation(file.info, target) !== undefined,
-      );
-      const file = files[position];
-      return file === undefined || file === null ? null : { position, file };
+    start(candidates) {
+      const batch = candidates.slice(0, width);
+      batches.push(batch.length);
+      results.clear();
+      for (const each of batch.toReversed()) results.set(JSON.stringify(each), tryCandidate(base, each, target));
     },
+    take: (candidate) => results.get(JSON.stringify(candidate)),
   };
 }
 
@@ -36,7 +30,7 @@ describe('candidates that run in parallel', () => {
       const windows: number[] = [];
       const parallelResult = shrink(base, {
         attempts: Infinity,
-        parallel: backwards(width, windows),
+        parallel: ({ target }) => backwards(width, target, windows),
       });
       expect(parallelResult.file.info.digest).toBe(sequential.file.info.digest);
       expect(parallelResult.after).toEqual(sequential.after);

@@ -15,7 +15,7 @@ import { readRunFile } from '../../../sim/api/run_files.ts';
 import { recordedRequest } from '../../../sim/api/run_request.ts';
 import { runSimTest } from '../../../sim/api/sim_test.ts';
 import { runScenario } from '../../../sim/run/run.ts';
-import { findViolation, runCandidate } from '../../../sim/search/candidates.ts';
+import { type CandidateResult, tryCandidate } from '../../../sim/search/candidates.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shrink.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
 
@@ -131,14 +131,18 @@ it('removes all faults with its first attempt if none is needed', () => {
 
 it('gives one result for each budget, however many candidates run in parallel', () => {
   const given = { ...base, ...lacksProgress['too little work'] };
-  const first: NonNullable<ShrinkOptions['parallel']>['first'] = (candidates, target) => {
-    const files = candidates.map((each) => runCandidate(requestOf(given), each));
-    const position = files.findIndex((file) => file !== null && findViolation(file.info, target));
-    const file = files[position];
-    return file ? { position, file } : null;
+  const ahead: ShrinkOptions['parallel'] = ({ target }) => {
+    const results = new Map<string, CandidateResult>();
+    return {
+      width: 3,
+      start(candidates) {
+        for (const each of candidates) results.set(JSON.stringify(each), tryCandidate(requestOf(given), each, target));
+      },
+      take: (candidate) => results.get(JSON.stringify(candidate)),
+    };
   };
   for (let attempts = 0; attempts < 10; attempts++) {
-    const [one, four] = [undefined, { width: 4, first }].map((parallel) => {
+    const [one, four] = [() => undefined, ahead].map((parallel) => {
       const { after, tried, accepted, exhausted } = shrunk(given, { attempts, parallel });
       return { after, tried, accepted, exhausted };
     });

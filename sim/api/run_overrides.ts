@@ -1,0 +1,33 @@
+/** The options and flags that override a scenario's settings. */
+import * as z from 'zod';
+import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
+import { wholeNumber } from '../base/input.ts';
+
+/** The shortest duration that an option or a flag may set. */
+export const durationMsMin = 1000;
+
+/** Settings that override the scenario's. */
+export interface RunOverrides {
+  /** The size of the primary service. */
+  readonly members?: number;
+  /** The number of workload clients. */
+  readonly clients?: number;
+  /** Virtual time until all faults are healed, at least 1,000. */
+  readonly durationMs?: number;
+  /** The bugs to inject (default: none). `detcd bugs` lists etcd's. */
+  readonly bugs?: readonly string[];
+  /** Runs upstream etcd instead of the scenario's: a release such as `v3.6.18`, or the path of a checkout. */
+  readonly etcd?: string;
+}
+
+/** The schema of `RunOverrides`. */
+export const overridesSchema: z.ZodObject = z
+  .strictObject({
+    members: wholeNumber(1, membersMax),
+    clients: wholeNumber(1, clientsMax),
+    durationMs: wholeNumber(durationMsMin, durationMsMax),
+    bugs: z.array(z.string()),
+    etcd: z.string().min(1),
+  })
+  .partial();
+

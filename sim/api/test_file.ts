@@ -1,0 +1,164 @@
+/**
+ * Loads the `simTest`s of a test file without its test runner, for worker threads and for the CLI. The file is
+ * bundled with substitutes for the runner's functions (bundler_scenario.ts), and evaluated:
+ *
+ *     describe, suite      evaluate their bodies
+ *     simTest              records its name, options and scenario
+ *     it, test             do nothing
+ *     hooks and mocks      do nothing, and make the tests in their scope unavailable
+ *
+ * A test is addressed as `FILE#NAME`, where NAME may start with the names of its suites.
+ */
+import { format } from 'node:util';
+import { shellQuote } from '../../core/serve/host/printing.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario.ts';
+
+/** A `simTest` that a file has declared. */
+export interface DeclaredTest {
+  readonly name: string;
+  /** The names of its suites and its own, joined by ` > `. */
+  readonly fullName: string;
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly scenario: object;
+  /** The name of a hook or a mock that applies to it, and that only the test runner can execute. */
+  readonly needs: string | undefined;
+}
+
+/** Called by `simTest` in place of declaring a test. */
+export type TestCollector = (name: string, options: object, scenario: object) => void;
+
+interface Suite {
+  readonly names: readonly string[];
+  readonly parent: Suite | null;
+  needs?: string;
+}
+
+type Call = (...args: unknown[]) => unknown;
+
+// A global, because a test runner may load detcd a second time.
+const collectorKey = Symbol.for('detcd: collect tests');
+
+/** Splits `FILE#NAME`. `test` is undefined if the path has no such suffix. */
+export function parseTestPath(path: string): { readonly file: string; readonly test: string | undefined } {
+  const [, file = path, test] = /^(.*?\.[cm]?[jt]sx?)#(.*)$/s.exec(path) ?? [];
+  return { file, test };
+}
+
+/** Whether a path names a test file, by the usual convention or by selecting a test. */
+export function namesTestFile(path: string): boolean {
+  return parseTestPath(path).test !== undefined || /\.(?:test|spec)\.[cm]?[jt]sx?$/.test(path);
+}
+
+/** Returns the collector while `collectTests` evaluates a file. */
+export function activeCollector(): TestCollector | undefined {
+  return Reflect.get(globalThis, collectorKey) as TestCollector | undefined;
+}
+
+/** Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares. */
+export function collectTests(evaluate: () => unknown): DeclaredTest[] {
+  const found: { suite: Suite; test: Omit<DeclaredTest, 'needs'> }[] = [];
+  const bodies: [Suite, () => unknown][] = [[{ names: [], parent: null }, evaluate]];
+  let current: Suite;
+  const collect: TestCollector = (name, options, scenario) => {
+    const fullName = [...current.names, name].join(' > ');
+    found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario } });
+  };
+  const substitutes = createSubstitutes(
+    (name, body) => bodies.push([{ names: [...current.names, name], parent: current }, body]),
+    (name) => (current.needs ??= name),
+  );
+  // Jest and vitest can also provide their functions as globals.
+  withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: substitutes, [collectorKey]: collect }, () => {
+    // As in vitest, a suite's body is evaluated after the code around it.
+    for (const [suite, body] of bodies) {
+      current = suite;
+      const result = body();
+      // The tests that an async body declares after its first `await` are not collected.
+      if (result instanceof Promise) result.catch(() => undefined);
+    }
+  });
+  const needsOf = (suite: Suite | null): string | undefined =>
+    suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
+  return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
+}
+
+function withGlobals(globals: object, work: () => void): void {
+  const before = Reflect.ownKeys(globals).map(
+    (key) => [key, Object.getOwnPropertyDescriptor(globalThis, key)] as const,
+  );
+  Object.assign(globalThis, globals);
+  try {
+    work();
+  } finally {
+    for (const [key, descriptor] of before)
+      if (descriptor === undefined) Reflect.deleteProperty(globalThis, key);
+      else Object.defineProperty(globalThis, key, descriptor);
+  }
+}
+
+/** Returns a function that accepts any chain of modifiers, such as `.skipIf(x).concurrent`. */
+function chainable(call: Call, members: Readonly<Record<string, unknown>> = {}): Call {
+  const chain: Call = new Proxy(() => undefined, {
+    apply: (_, __, args: unknown[]) => call(...args) ?? chain,
+    get: (_, key) => (typeof key === 'symbol' || key === 'then' ? undefined : (members[key] ?? chain)),
+  });
+  return chain;
+}
+
+function createSubstitutes(
+  addSuite: (name: string, body: () => unknown) => void,
+  addNeed: (name: string) => void,
+): Record<string, unknown> {
+  const declareSuite = (name: unknown, rest: readonly unknown[], row: readonly unknown[] = []): void => {
+    const body = rest.find((each): each is Call => typeof each === 'function');
+    const title = typeof name === 'function' ? name.name : String(name);
+    const placeholders = title.match(/%[sdifjo]/g)?.length ?? 0;
+    if (body !== undefined) addSuite(format(title, ...row.slice(0, placeholders)), () => body(...row));
+  };
+  const table = (argumentsOf: (row: unknown) => readonly unknown[]) => (rows: readonly unknown[]) =>
+    chainable((name, ...rest) => rows.forEach((row) => declareSuite(name, rest, argumentsOf(row))));
+  const describe = chainable((name, ...rest) => declareSuite(name, rest), {
+    each: table((row) => (Array.isArray(row) ? row : [row])),
+    for: table((row) => [row]),
+    // The runner evaluates the body of a skipped suite too, but must not run its tests.
+    skip: chainable(() => undefined),
+    skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
+    runIf: (runs: unknown) => (runs ? describe : chainable(() => undefined)),
+  });
+  const needed = hooksAndMocks.map(
+    (name) => [name, chainable(() => void addNeed(name))] as const,
+  );
+  const members = { ...Object.fromEntries(needed), describe, suite: describe };
+  // node:test also has all of its functions as members of `test`.
+  const test = chainable(() => undefined, members);
+  return { ...members, it: test, test };
+}
+
+/**
+ * Returns the test that `path` selects, which may omit the name if the file has only one. Throws UsageError if it
+ * selects none or several, or one that needs the test runner.
+ */
+export function selectTest(path: string, tests: readonly DeclaredTest[]): DeclaredTest {
+  const { file, test: wanted } = parseTestPath(path);
+  // Jest joins the names with spaces.
+  const exact = tests.filter(({ fullName }) => [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''));
+  const matches =
+    exact.length > 0
+      ? exact
+      : tests.filter(({ name }) => wanted === undefined || wanted === name || wanted.endsWith(` > ${name}`));
+  const [test] = matches;
+  if (test === undefined || matches.length > 1) {
+    if (tests.length === 0) throw new UsageError(`${file} declares no simTest.`);
+    if (exact.length > 1)
+      throw new UsageError(`${file} has ${exact.length} tests named "${wanted}": give each its own name.`);
+    const choices = tests.map(({ fullName }) => `\n  ${shellQuote(`${file}#${fullName}`)}`).join('');
+    const problem = test === undefined ? `has no simTest named "${wanted}"` : 'has several simTests';
+    throw new UsageError(`${file} ${problem}. Name one of these:${choices}`);
+  }
+  if (test.needs !== undefined)
+    throw new UsageError(
+      `${file} uses \`${test.needs}\`, which only its test runner can execute. Move the scenario to a file of its own.`,
+    );
+  return test;
+}
