@@ -3,7 +3,7 @@
 // benchmark in the same way.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vite';
+import { build, defineConfig, Visitor } from 'vite';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => `${root}${path}`;
@@ -12,7 +12,6 @@ const program = {
   main: at('cli/main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
   watchdog_thread: at('sim/api/watchdog_thread.ts'),
-  program_thread: at('sim/api/program_thread.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
@@ -95,16 +94,51 @@ const copiedAssets = {
   },
 };
 
+/**
+ * In Node 20, each object that `{ ...a, b }` creates gets a hidden class of its own. That takes ten times as long,
+ * and deoptimizes every function that reads the object. V8 takes its ordinary path if something else is spread
+ * first, so this plugin inserts `...null`, which adds nothing.
+ */
+const sharedHiddenClasses = {
+  name: 'shared-hidden-classes',
+  transform(code, id) {
+    if (!id.endsWith('.ts') || !code.includes('...')) return null;
+    const offsets = [];
+    new Visitor({
+      ObjectExpression({ properties: [first, second] }) {
+        if (first?.type === 'SpreadElement' && second !== undefined) offsets.push(first.start);
+      },
+    }).visit(this.parse(code));
+    const parts = [0, ...offsets.sort((a, b) => a - b)].map((from, index) => code.slice(from, offsets[index]));
+    // No line moves, so the source map stays usable.
+    return { code: parts.join('...null, '), map: null };
+  },
+};
+
+/**
+ * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and would
+ * spend half of its startup on loading the rest.
+ */
+const programThread = {
+  name: 'program-thread',
+  closeBundle: () => build({ configFile: fileURLToPath(import.meta.url), mode: 'thread', logLevel: 'warn' }),
+};
+
+const inputs = {
+  bench: { main: at('test/bench/main.ts') },
+  thread: { program_thread: at('sim/api/program_thread.ts') },
+};
+
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios, requireOnlyInNode, copiedAssets],
+  plugins: [sharedHiddenClasses, listedScenarios, requireOnlyInNode, mode !== 'thread' && copiedAssets, !(mode in inputs) && programThread],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,
-    license: { fileName: 'LICENSES.md' },
+    license: mode !== 'thread' && { fileName: 'LICENSES.md' },
     outDir: at(mode === 'bench' ? 'dist/bench' : 'dist/program'),
-    emptyOutDir: true,
+    emptyOutDir: mode !== 'thread',
     target: 'node20',
     minify: false,
     sourcemap: true,
@@ -112,10 +146,12 @@ export default defineConfig(({ mode }) => ({
       // Tree shaking can drop a call whose result is unused, even if the call is there to throw. Turning it
       // off costs half a kilobyte, and guarantees that the bundle behaves like the sources.
       treeshake: false,
-      input: mode === 'bench' ? { main: at('test/bench/main.ts') } : program,
+      input: inputs[mode] ?? program,
       output: {
         entryFileNames: '[name].js',
-        chunkFileNames: 'parts/[name].js',
+        chunkFileNames: `${mode === 'thread' ? 'program_thread' : 'parts'}/[name].js`,
+        // The source maps have the comments, and V8 would scan them at every start.
+        comments: { legal: true, annotation: false, jsdoc: false },
         // Keeps the source names in stack traces.
         minifyInternalExports: false,
         minify: false,
@@ -123,7 +159,7 @@ export default defineConfig(({ mode }) => ({
         // prefix to tell its own stack frames from a user's.
         sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
         codeSplitting: {
-          groups: [
+          groups: mode === 'thread' ? [] : [
             // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
             { name: 'version', test: /\/core\/version/, priority: 2 },
             { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },

@@ -11,7 +11,7 @@
  * No virtual time passes inside a callback.
  */
 import type { DiskErrorCode, LogLevel, Token } from '../../core/ports.ts';
-import { UsageError } from '../base/input.ts';
+import { UsageError } from '../base/usage_error.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { msg, verbatim } from '../base/message.ts';

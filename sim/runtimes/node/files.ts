@@ -2,7 +2,7 @@
  * The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem.
  */
 import real from 'node:fs';
-import { dirname, join, posix, relative, sep } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import { type FileEntry, inodeOf, type LowerLayer } from '../../world/disk/inodes.ts';
 import type { Node } from '../../world/disk/names.ts';
@@ -70,7 +70,7 @@ export class Mounts implements LowerLayer {
   /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */
   simulatedPathOf(file: string): string {
     for (const [mountPoint, folder] of this.folders)
-      if (file.startsWith(folder + sep)) return posix.join(mountPoint, ...relative(folder, file).split(sep));
+      if (file.startsWith(folder + sep)) return mountPoint + file.slice(folder.length).replaceAll(sep, '/');
     const outer = /^.*?[\\/]node_modules(?=[\\/])/.exec(file)?.[0];
     const mountPoint = `/packages-${this.folders.size}`;
     this.add(outer === undefined ? mountPoint : `${mountPoint}/node_modules`, outer ?? packageOf(file));
