@@ -109,7 +109,9 @@ const sharedHiddenClasses = {
         if (first?.type === 'SpreadElement' && second !== undefined) offsets.push(first.start);
       },
     }).visit(this.parse(code));
-    const parts = [0, ...offsets.sort((a, b) => a - b)].map((from, index) => code.slice(from, offsets[index]));
+    const parts = [0, ...offsets.sort((a, b) => a - b)].map((from, index) =>
+      code.slice(from, offsets[index]),
+    );
     // No line moves, so the source map stays usable.
     return { code: parts.join('...null, '), map: null };
   },
@@ -132,7 +134,13 @@ const inputs = {
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [sharedHiddenClasses, listedScenarios, requireOnlyInNode, mode !== 'thread' && copiedAssets, !(mode in inputs) && programThread],
+  plugins: [
+    sharedHiddenClasses,
+    listedScenarios,
+    requireOnlyInNode,
+    mode !== 'thread' && copiedAssets,
+    !(mode in inputs) && programThread,
+  ],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,
@@ -159,20 +167,23 @@ export default defineConfig(({ mode }) => ({
         // prefix to tell its own stack frames from a user's.
         sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
         codeSplitting: {
-          groups: mode === 'thread' ? [] : [
-            // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
-            { name: 'version', test: /\/core\/version/, priority: 2 },
-            { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
-            { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
-            { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
-            // `minShareCount` keeps code that only a few commands need out of the shared chunk.
-            {
-              name: 'simulator',
-              test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
-              priority: 1,
-              minShareCount: 7,
-            },
-          ],
+          groups:
+            mode === 'thread'
+              ? []
+              : [
+                  // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
+                  { name: 'version', test: /\/core\/version/, priority: 2 },
+                  { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
+                  { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
+                  { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
+                  // `minShareCount` keeps code that only a few commands need out of the shared chunk.
+                  {
+                    name: 'simulator',
+                    test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
+                    priority: 1,
+                    minShareCount: 7,
+                  },
+                ],
         },
       },
     },

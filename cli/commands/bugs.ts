@@ -346,7 +346,11 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
  * Searches for one injected bug: runs random seeds until the check that should catch it fails. Other
  * violations, and runs that throw, do not count.
  */
-async function hunt({ bug, script }: HuntTarget, thread: PoolThread, { runs, runLimitMs }: HuntOptions): Promise<HuntResult> {
+async function hunt(
+  { bug, script }: HuntTarget,
+  thread: PoolThread,
+  { runs, runLimitMs }: HuntOptions,
+): Promise<HuntResult> {
   const startMs = performance.now();
   let made = 0;
   for (const run of huntRuns(script, runs)) {

@@ -176,7 +176,9 @@ async function submitCampaign(session: Session): Promise<void> {
     );
   const named = withAllTests(session.args).map((word) => {
     const { file: path } = parseTestPath(word);
-    return namesFile(word) ? `./${relative(home, path).replaceAll('\\', '/')}${word.slice(path.length)}` : word;
+    return namesFile(word)
+      ? `./${relative(home, path).replaceAll('\\', '/')}${word.slice(path.length)}`
+      : word;
   });
   const packed = await workspace.pack(flags.build ?? home, include);
   if (flags.json !== true) print(formatUpload(packed));

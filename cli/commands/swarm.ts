@@ -15,6 +15,7 @@ import {
   canary,
   canaryInterval,
   canaryRunsMin,
+  fullLengthEvery,
   goalRunsDefault,
   runKey,
   type Shard,
@@ -32,7 +33,13 @@ import { failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type LoadedScenario, loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
 import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '../../sim/api/swarm_report.ts';
-import { parseShard, readResults, resultsFileName, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
+import {
+  parseShard,
+  readResults,
+  resultsFileName,
+  resultsFiles,
+  ResultsWriter,
+} from '../../sim/api/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
 import { jobsMax } from '../../sim/api/test_seeds.ts';
 import { ThreadRunner } from '../../sim/api/swarm_runs.ts';
@@ -64,7 +71,7 @@ interface SwarmFlags extends RunFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Every scenario runs a seed before any runs the next one.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Every scenario runs a seed before any runs the next one. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
     .option(
@@ -90,7 +97,7 @@ export function defineSwarm(command: CliCommand): void {
     .option('--no-canary', 'turn the canary off')
     .option(
       '--goal-runs <N>',
-      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault})`,
+      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault}, or ${goalRunsDefault * fullLengthEvery} with short runs)`,
       integer(0, seedsMax),
     )
     .option(
@@ -138,7 +145,8 @@ function explainFailure(
   const chosen = scenarios.find(({ scenario }) => scenario.name === result?.scenario);
   if (result === undefined || result.digest === null || chosen === undefined) return undefined;
   const { scenario, own } = chosen;
-  const request = { ...settings, scenario, seed: result.seed, ...(own && { source: own.source }) };
+  const { seed, durationMs } = result;
+  const request = { ...settings, scenario, seed, durationMs, ...(own && { source: own.source }) };
   const repeated = runScenario(request);
   if (repeated.info.digest !== result.digest) return undefined;
   const file = explained(request, repeated);
@@ -199,8 +207,12 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
   // injected bug can make a goal unreachable.
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
+  // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on booting.
+  const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;
+  // A short run may end before it can reach a goal.
+  const enoughRuns = goalRunsDefault * (hasShortRuns ? fullLengthEvery : 1);
   // Some goals count events that upstream etcd does not reveal.
-  const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : goalRunsDefault } = flags;
+  const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : enoughRuns } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
     scenarios: chosen.map(({ scenario }) => scenario.name),
@@ -208,6 +220,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
     runs,
     shard,
     canaryEvery,
+    hasShortRuns,
   };
   return {
     plan,

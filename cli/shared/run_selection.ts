@@ -70,7 +70,8 @@ export function withAllTests(names: readonly string[]): string[] {
     const tests = testsIn(name);
     const kept = tests.filter((test) => {
       const option = specialOptionOf(test);
-      if (option !== undefined) printError(`skipped, because it has \`${option}\`: ${name}#${test.fullName}\n`);
+      if (option !== undefined)
+        printError(`skipped, because it has \`${option}\`: ${name}#${test.fullName}\n`);
       return option === undefined;
     });
     if (tests.length === 0) throw new UsageError(`${name} declares no simTest.`);
@@ -114,7 +115,8 @@ export function userPaths(run: string, flags: TraceFlags): CommandPaths {
 }
 
 function namesTrace(name: string): boolean {
-  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(parseTestPath(name).file))) return false;
+  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(parseTestPath(name).file)))
+    return false;
   return /[\\/]|\.detcd$/.test(name) || existsSync(name);
 }
 

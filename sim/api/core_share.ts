@@ -56,15 +56,20 @@ export class CoreShare {
     return readdirSync(this.folder).filter((name) => {
       const pid = /^([1-9]\d*)-\d+-\d+$/.exec(name)?.[1];
       if (pid === undefined) return false;
-      // Signal 0 only tests whether the process exists.
-      if (ignoringErrors(() => process.kill(Number(pid), 0)) === true) return true;
+      if (isRunning(Number(pid))) return true;
       rmSync(join(this.folder, name), { force: true });
       return false;
     });
   }
 }
 
-function ignoringErrors<Result>(work: () => Result): Result | undefined {
+/** Whether this user has a process with that id. Signal 0 only tests that. */
+export function isRunning(pid: number): boolean {
+  return ignoringErrors(() => process.kill(pid, 0)) === true;
+}
+
+/** Returns the result of `work`, or undefined if it throws. */
+export function ignoringErrors<Result>(work: () => Result): Result | undefined {
   try {
     return work();
   } catch {

@@ -24,11 +24,7 @@ import { explainModuleState } from './confirm.ts';
 import { describeFailingPoints, summarizeSearch, verdictOfSearch } from './crash_point_report.ts';
 import type { DefaultMachines } from './pure/index.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
-import {
-  recordedRequest,
-  recordedScenario,
-  resolveScenario,
-} from './run_request.ts';
+import { recordedRequest, recordedScenario, resolveScenario } from './run_request.ts';
 import { overridesSchema, type RunOverrides } from './run_overrides.ts';
 import { type SimTest, simTestOf } from './sim_test.ts';
 import { callerOf } from './user_code.ts';

@@ -30,4 +30,3 @@ export const overridesSchema: z.ZodObject = z
     etcd: z.string().min(1),
   })
   .partial();
-

@@ -1,5 +1,5 @@
 /** The temporary bundles from which scenario files are evaluated again, and their stack traces. */
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { findSourceMap } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
+import { ignoringErrors, isRunning } from './core_share.ts';
 
+const abandonedMs = 24 * 3_600_000;
 let folder: string | undefined;
 let bundleCount = 0;
 
@@ -24,12 +26,26 @@ export function writeBundle(path: string, absolute: string, target: 'node' | 'te
 }
 
 function createFolder(): string {
-  const created = mkdtempSync(join(tmpdir(), 'detcd-scenario-'));
+  removeAbandonedFolders();
+  const created = mkdtempSync(join(tmpdir(), `detcd-scenario-${process.pid}-`));
   process.once('exit', () => rmSync(created, { recursive: true, force: true }));
   // The scenario must share this process's detcd, so the package is linked instead of bundled.
   mkdirSync(join(created, 'node_modules'));
   symlinkSync(fileURLToPath(packageRoot), join(created, 'node_modules', 'detcd'), 'junction');
   return created;
+}
+
+/** A process that a signal ends cannot delete its folder, and test runners end their workers that way. */
+function removeAbandonedFolders(): void {
+  for (const name of ignoringErrors(() => readdirSync(tmpdir())) ?? []) {
+    const pid = /^detcd-scenario-([1-9]\d*)-/.exec(name)?.[1];
+    const path = join(tmpdir(), name);
+    // The age protects a process in another container, which shares the directory but not the process ids.
+    ignoringErrors(() => {
+      if (pid !== undefined && !isRunning(Number(pid)) && Date.now() - statSync(path).mtimeMs > abandonedMs)
+        rmSync(path, { recursive: true });
+    });
+  }
 }
 
 const bundlePosition = /(?<=at |\()([^(\n]*\.scenario-bundle\.mjs):(\d+):(\d+)/g;

@@ -94,7 +94,8 @@ export function bundleTestFile(path: string): Omit<LoadedScenario, 'scenario'> {
 /** Returns the `simTest`s of a test file. Throws UsageError. */
 export function testsIn(path: string, module = bundleTestFile(path).module): readonly DeclaredTest[] {
   const { file } = parseTestPath(path);
-  const tests = testsByBundle.get(module) ?? evaluated(file, () => collectTests(() => evaluateBundle(module)));
+  const tests =
+    testsByBundle.get(module) ?? evaluated(file, () => collectTests(() => evaluateBundle(module)));
   testsByBundle.set(module, tests);
   return tests;
 }

@@ -61,7 +61,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     return entries.at(-1);
   };
   const feedWorkers = (): void => {
-    for (let entry; workers.hasRoom && (entry = takeFresh()) !== undefined; ) void runInWorker(entry);
+    for (let entry; workers.hasRoom && (entry = takeFresh()) !== undefined;) void runInWorker(entry);
   };
   const runInWorker = async (entry: Entry<Failure>): Promise<void> => {
     const result = await workers.run(entry.seed);
@@ -111,6 +111,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
 }
 
 function passOf<Failure>(entry: Entry<Failure> | undefined): SwarmResult | undefined {
-  if (entry?.here !== undefined) return entry.here.failure === undefined ? (entry.here.result ?? undefined) : undefined;
+  if (entry?.here !== undefined)
+    return entry.here.failure === undefined ? (entry.here.result ?? undefined) : undefined;
   return entry?.inWorker?.passed === true ? entry.inWorker : undefined;
 }

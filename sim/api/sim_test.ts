@@ -189,7 +189,10 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
         : checkInput(scenarioSchema, given, subject);
     if (options.seeds === undefined && options.timeMs === undefined)
-      throw new UsageError(`${subject}: \`seeds\` is missing. Give a number of seeds, a time budget \`timeMs\`, or both.`, ['seeds']);
+      throw new UsageError(
+        `${subject}: \`seeds\` is missing. Give a number of seeds, a time budget \`timeMs\`, or both.`,
+        ['seeds'],
+      );
     const collect = activeCollector();
     if (collect !== undefined) return collect(name, options, scenario);
     const { frame, file } = callerOf(simTest);
@@ -204,13 +207,19 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
         );
       const summary = 'The test is still running, or its process was stopped';
       record({ status: 'unfinished', summary: `${summary}.` });
-      const onProgress = (progress: string): void => record({ status: 'unfinished', summary: `${summary}: ${progress}` });
+      const onProgress = (progress: string): void =>
+        record({ status: 'unfinished', summary: `${summary}: ${progress}` });
       try {
         if (options.file !== undefined && runner !== 'jest')
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
         record({
           status: 'passed',
-          summary: await runSimTest(name, options, scenario, testPath, { runner, fullName, occurrence, onProgress }),
+          summary: await runSimTest(name, options, scenario, testPath, {
+            runner,
+            fullName,
+            occurrence,
+            onProgress,
+          }),
         });
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
@@ -265,7 +274,12 @@ export async function runSimTest(
   options: SimTestOptions,
   given: object,
   testPath: string,
-  { runner = 'vitest', fullName = name, occurrence = 1, onProgress = () => undefined }: Partial<TestContext> = {},
+  {
+    runner = 'vitest',
+    fullName = name,
+    occurrence = 1,
+    onProgress = () => undefined,
+  }: Partial<TestContext> = {},
 ): Promise<string> {
   const test = new RunningTest(name, options, given, testPath, { runner, fullName, occurrence, onProgress });
   try {
@@ -296,7 +310,8 @@ class RunningTest {
   constructor(name: string, options: SimTestOptions, given: object, testPath: string, context: TestContext) {
     [this.name, this.options, this.testPath, this.context] = [name, options, testPath, context];
     const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
-    const scenarioFile = (this.scenarioFile = file === undefined ? undefined : findScenarioFile(file, testPath));
+    const scenarioFile = (this.scenarioFile =
+      file === undefined ? undefined : findScenarioFile(file, testPath));
     // Jest's `require` cannot load ES modules, which a reload needs.
     const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
     this.scenario =
@@ -306,7 +321,12 @@ class RunningTest {
     this.corpusFile = corpusPath(testPath);
     this.corpus = readCorpus(this.corpusFile);
     // A part of the seeds need not find a known bug.
-    this.seeds = seedsOfTest(entriesOf(this.corpus, context.fullName).map(seedOf), from, seeds, finds === undefined);
+    this.seeds = seedsOfTest(
+      entriesOf(this.corpus, context.fullName).map(seedOf),
+      from,
+      seeds,
+      finds === undefined,
+    );
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({
@@ -322,14 +342,18 @@ class RunningTest {
       path: loadedFile ?? this.address,
       settings: this.settings,
       jobs: isSingle || crashPoints !== false ? 1 : jobs,
-      onUnusable: (reason) => this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
+      onUnusable: (reason) =>
+        this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
   }
 
   async run(): Promise<string> {
     const { name, seeds, options, workers, progress } = this;
     if (this.seedCount === 0) {
-      if (seeds.shard.count === 1 || (options.seeds === 0 && entriesOf(this.corpus, this.context.fullName).length === 0))
+      if (
+        seeds.shard.count === 1 ||
+        (options.seeds === 0 && entriesOf(this.corpus, this.context.fullName).length === 0)
+      )
         throw new SimTestError(
           `there is nothing to run: \`seeds\` is 0, and ${this.corpusFile} has no seeds for this test`,
         );
@@ -384,7 +408,10 @@ class RunningTest {
   private openResults(): { directory: string; session: SessionLine } {
     const { scenario, testPath, context, seedCount } = this;
     const preferred = join(runsDirectory, basename(testPath), slugOf(context.fullName));
-    const source = { path: this.scenarioFile ?? this.address, crc32c: sourceOf(this.scenarioFile ?? testPath).crc32c };
+    const source = {
+      path: this.scenarioFile ?? this.address,
+      crc32c: sourceOf(this.scenarioFile ?? testPath).crc32c,
+    };
     return {
       directory: claimDirectory(preferred, [testPath, context.fullName, context.occurrence]),
       session: {
@@ -428,7 +455,9 @@ class RunningTest {
     const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
     const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
     const [headline, ...details] =
-      problem === null ? explainFailure(request, file, this.shrinkOptions(request), context.fullName, directory) : problem;
+      problem === null
+        ? explainFailure(request, file, this.shrinkOptions(request), context.fullName, directory)
+        : problem;
     const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
     if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
     else if (request.faultSchedule !== undefined)
@@ -436,7 +465,9 @@ class RunningTest {
         `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${context.fullName}" in that file.`,
       );
     if (problem === null) lines.push(...warningLines(file.info));
-    lines.push(`reproduce: DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`);
+    lines.push(
+      `reproduce: DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`,
+    );
     const named = this.scenarioFile ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
     if (file !== null && named !== null && request.faultSchedule === undefined)
       lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
@@ -473,7 +504,10 @@ class RunningTest {
     if (reasons.length > 0) {
       const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
       const summary = reasons.map(({ message }) => message).join('\n');
-      throw errorWith({ status: 'inconclusive', summary }, [`inconclusive after ${seeds}:`, ...lines].join('\n'));
+      throw errorWith(
+        { status: 'inconclusive', summary },
+        [`inconclusive after ${seeds}:`, ...lines].join('\n'),
+      );
     }
     if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
       const summary = summarizeSearch(searches[0]);
@@ -546,7 +580,8 @@ function checkedRunner(onRun: (wallMs: number) => void): (request: RunRequest) =
       const repeat = (): string[] | null => findDivergence(request, file);
       // A failure is repeated in a new thread, so its time says nothing about later runs.
       const problem =
-        (file.info.verdict.passed ? timed(repeat) : repeat()) ?? (first === undefined ? null : findDivergence(...first));
+        (file.info.verdict.passed ? timed(repeat) : repeat()) ??
+        (first === undefined ? null : findDivergence(...first));
       first ??= [request, file];
       return problem === null ? { file, problem: null } : { file, problem };
     } catch (error) {

@@ -5,6 +5,7 @@ import {
   brokenResult,
   canary,
   resultOf,
+  shortDurationMs,
   type SwarmResult,
   type SwarmRun,
   type Timing,
@@ -104,11 +105,17 @@ export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunS
 
 /** A canary ignores the campaign's settings, so that it is the same run in every swarm. */
 function requestFor(
-  { seed, canary: isCanary }: SwarmRun,
+  { seed, canary: isCanary, isShort }: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
 ): RunRequest {
-  return isCanary ? { scenario, seed, bugs: [canary.bug] } : { scenario, seed, ...settings };
+  if (isCanary) return { scenario, seed, bugs: [canary.bug] };
+  return {
+    scenario,
+    seed,
+    ...settings,
+    ...(isShort && { durationMs: shortDurationMs(scenario.durationMs) }),
+  };
 }
 
 /** Returns the options of a run that did not finish, and so recorded none. */

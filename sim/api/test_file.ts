@@ -126,9 +126,7 @@ function createSubstitutes(
     skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
     runIf: (runs: unknown) => (runs ? describe : chainable(() => undefined)),
   });
-  const needed = hooksAndMocks.map(
-    (name) => [name, chainable(() => void addNeed(name))] as const,
-  );
+  const needed = hooksAndMocks.map((name) => [name, chainable(() => void addNeed(name))] as const);
   const members = { ...Object.fromEntries(needed), describe, suite: describe };
   // node:test also has all of its functions as members of `test`.
   const test = chainable(() => undefined, members);
@@ -142,7 +140,9 @@ function createSubstitutes(
 export function selectTest(path: string, tests: readonly DeclaredTest[]): DeclaredTest {
   const { file, test: wanted } = parseTestPath(path);
   // Jest joins the names with spaces.
-  const exact = tests.filter(({ fullName }) => [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''));
+  const exact = tests.filter(({ fullName }) =>
+    [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''),
+  );
   const matches =
     exact.length > 0
       ? exact

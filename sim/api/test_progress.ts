@@ -56,7 +56,11 @@ export class TestProgress {
   add(result: SwarmResult, jobs: number): void {
     const { elapsedMs } = this;
     this.count++;
-    this.unwritten.push({ ...result, failures: result.failures.map(withoutValues), endedMs: Math.round(elapsedMs) });
+    this.unwritten.push({
+      ...result,
+      failures: result.failures.map(withoutValues),
+      endedMs: Math.round(elapsedMs),
+    });
     if (elapsedMs >= quietMs || this.options.keepsResults) this.write();
     if (!result.passed) this.announce(`seed ${result.seed} failed`);
     else if (this.isDue()) {
@@ -96,7 +100,10 @@ export class TestProgress {
   private describe(jobs: number): string {
     const { count, elapsedMs, last, options } = this;
     this.last = { count, elapsedMs };
-    const done = options.seeds === Infinity ? plural(count, 'seed') : `${grouped(count)} of ${plural(options.seeds, 'seed')}`;
+    const done =
+      options.seeds === Infinity
+        ? plural(count, 'seed')
+        : `${grouped(count)} of ${plural(options.seeds, 'seed')}`;
     // The first runs are several times slower than the rest, so only the last interval predicts anything.
     const seedsMs = ((options.seeds - count) * (elapsedMs - last.elapsedMs)) / (count - last.count);
     const leftMs = Math.max(0, Math.min(seedsMs, options.timeMs - elapsedMs));
@@ -120,7 +127,11 @@ export class TestProgress {
 }
 
 /** A violation's values may be credentials, which only the report's redaction recognizes. */
-function withoutValues({ id, atNs, location }: SwarmResult['failures'][number]): SwarmResult['failures'][number] {
+function withoutValues({
+  id,
+  atNs,
+  location,
+}: SwarmResult['failures'][number]): SwarmResult['failures'][number] {
   const message = msg('test/seed-failed', 'run the seed again to see the details');
   return { ...createViolation(id, message, atNs, location && { location }), signature: id };
 }

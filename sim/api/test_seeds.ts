@@ -21,7 +21,12 @@ const whole: Shard = { number: 1, count: 1 };
  * Returns the saved seeds and `count` new ones from `from` on, reduced by DETCD_SEED or DETCD_SHARD. Unless
  * `isDivisible`, the first shard gets all of them. Throws UsageError for an invalid shard.
  */
-export function seedsOfTest(known: readonly string[], from: number, count: number, isDivisible: boolean): TestSeeds {
+export function seedsOfTest(
+  known: readonly string[],
+  from: number,
+  count: number,
+  isDivisible: boolean,
+): TestSeeds {
   const only = process.env['DETCD_SEED'];
   if (only !== undefined) return { shard: whole, saved: [only], fresh: [].values(), freshCount: 0 };
   const given = shardOfEnvironment();

@@ -84,7 +84,8 @@ export class TestWorkers {
         void this.runOn(job, reference.seed).then((outcome) => {
           if (!this.started.includes(job)) return;
           if (outcome.kind === 'lost') this.giveUp(outcome.violation.message);
-          else if (outcome.result.passed && outcome.result.digest === reference.digest) job.state = 'verified';
+          else if (outcome.result.passed && outcome.result.digest === reference.digest)
+            job.state = 'verified';
           else this.giveUpAt(outcome.result);
         });
       }
@@ -116,9 +117,7 @@ export class TestWorkers {
     // Many of the candidates that run ahead are not needed, and they get shorter as the run shrinks.
     this.startThreads((Math.min(attempts - search.tried, attemptsDefault) * this.runMs) / 2);
     const threads = this.allowed().map(({ thread }) => thread);
-    return threads.length === 0
-      ? undefined
-      : new ShrinkThreads(threads, request, this.files ?? [], search);
+    return threads.length === 0 ? undefined : new ShrinkThreads(threads, request, this.files ?? [], search);
   }
 
   /** Keeps the idle threads for the next test, and ends the others. */
@@ -157,7 +156,9 @@ export class TestWorkers {
   private bundle(): boolean {
     const { name, path } = this.options;
     try {
-      this.files ??= [{ name, path, module: (namesTestFile(path) ? bundleTestFile : loadScenario)(path).module }];
+      this.files ??= [
+        { name, path, module: (namesTestFile(path) ? bundleTestFile : loadScenario)(path).module },
+      ];
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       this.giveUp(error.message);
@@ -168,7 +169,10 @@ export class TestWorkers {
   private async runOn(job: Job, seed: string): Promise<RunOutcome> {
     const { name: scenario, settings } = this.options;
     job.open++;
-    const outcome = await job.thread.run({ ...settings, files: this.files ?? [] }, { scenario, seed, canary: false });
+    const outcome = await job.thread.run(
+      { ...settings, files: this.files ?? [] },
+      { scenario, seed, canary: false },
+    );
     job.open--;
     // Outside its runner, a test's scenario may have a longer name.
     return outcome.kind === 'lost' ? outcome : { ...outcome, result: { ...outcome.result, scenario } };

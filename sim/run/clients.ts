@@ -26,7 +26,7 @@ import {
 } from '../world/script.ts';
 import { copyData, ProgramError, transmit } from './datagrams.ts';
 import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts';
-import type { ProcessHost } from './process.ts';
+import { type ProcessHost, refused } from './process.ts';
 import { ProcessMachine } from './process_machine.ts';
 import type { World } from './world.ts';
 
@@ -82,9 +82,6 @@ export type RequestResult<Value = unknown> =
   | { readonly status: 'ok'; readonly response: Value }
   | { readonly status: 'refused' }
   | { readonly status: 'unknown' };
-
-/** The response to a request that certainly had no effect: `respond(refused)`. */
-export const refused: unique symbol = Symbol.for('detcd: refused');
 
 /** The script that the clients run, named after its field in the scenario. */
 export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';

@@ -523,3 +523,6 @@ export function discardPromise(value: unknown): boolean {
   promise.then(undefined, () => undefined);
   return true;
 }
+
+/** The response to a request that certainly had no effect: `respond(refused)`. */
+export const refused: unique symbol = Symbol.for('detcd: refused');

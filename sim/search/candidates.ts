@@ -198,7 +198,7 @@ export class Search {
     while (!this.over) {
       this.parallel ??= this.options.parallel?.(this);
       const wanted = Math.min(1 + (this.parallel?.width ?? 0), this.options.attempts - this.tried);
-      for (let next; queue.length < wanted && (next = untried.next()).done !== true; ) queue.push(next.value);
+      for (let next; queue.length < wanted && (next = untried.next()).done !== true;) queue.push(next.value);
       const first = queue.shift();
       if (first === undefined) break;
       const { candidate, key, position } = first;

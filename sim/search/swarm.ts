@@ -22,6 +22,8 @@ export interface SwarmPlan {
   readonly shard: Shard;
   /** One canary is added for this many ordinary runs, counted across all shards. 0 disables canaries. */
   readonly canaryEvery: number;
+  /** Whether only every `fullLengthEvery`th seed has the scenario's full duration (default false). */
+  readonly hasShortRuns?: boolean;
 }
 
 /** Part `number` (starting at 1) of a campaign that is split into `count` parts. */
@@ -35,6 +37,19 @@ export interface SwarmRun {
   readonly seed: string;
   /** Whether the run has an injected bug that the checkers are expected to detect. */
   readonly canary: boolean;
+  /** Set if the run lasts only `shortDurationMs`. */
+  readonly isShort?: true;
+}
+
+/**
+ * Most bugs show early in a run, but only in a few scenarios. Short runs reach those scenarios sooner, and try more
+ * knobs and fault mixes for the same CPU time. Some bugs need a long run, so full runs still get most of the time.
+ */
+export const fullLengthEvery = 3;
+
+/** Returns the duration of a short run: a third of the scenario's, in whole seconds. */
+export function shortDurationMs(durationMs: number): number {
+  return Math.min(durationMs, Math.ceil(durationMs / 3000) * 1000);
 }
 
 /**
@@ -55,7 +70,7 @@ export const canaryRunsMin = 200;
  * scenarios. Canaries are also distributed. Together, the shards perform each run exactly once.
  */
 export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined> {
-  const { scenarios, firstSeed, shard, canaryEvery } = plan;
+  const { scenarios, firstSeed, shard, canaryEvery, hasShortRuns = false } = plan;
   assert(scenarios.length > 0, 'a swarm needs at least one scenario');
   assert(
     shard.number >= 1 && shard.number <= shard.count,
@@ -64,8 +79,15 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = (run - position) / scenarios.length;
+    const seed = firstSeed + round;
+    const isShort = hasShortRuns && seed % fullLengthEvery !== 0;
     if ((round + position) % shard.count === shard.number - 1)
-      yield { scenario: scenarios[position] as string, seed: String(firstSeed + round), canary: false };
+      yield {
+        scenario: scenarios[position] as string,
+        seed: String(seed),
+        canary: false,
+        ...(isShort && { isShort }),
+      };
     // Place the canary in the middle of each interval, so that a time-limited swarm runs one early.
     if (canaryEvery === 0 || (run + 1) % canaryEvery !== canaryEvery >> 1) continue;
     const number = Math.floor(run / canaryEvery);

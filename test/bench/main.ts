@@ -38,6 +38,7 @@ const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTran
 
 const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-targets]
        npm run bench -- bugs [--help]
+       npm run bench -- verdict [--help]
 
 Prints the figures and writes them as JSON (default runs/bench.json). With --require-targets the command fails if a figure misses its target.`;
 

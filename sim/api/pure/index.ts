@@ -50,9 +50,9 @@ export {
   type Client,
   type ClientPool,
   type FetchOptions,
-  refused,
   type WorkloadPhase,
 } from '../../run/clients.ts';
+export { refused } from '../../run/process.ts';
 export type { CallDescription, MessageDescription } from '../../run/service.ts';
 export type {
   AlignedRow,

@@ -77,7 +77,9 @@ async function build(request: BundleRequest): Promise<BundleResult> {
     });
     const code = outputFiles.map(({ text }) => text).join('');
     const adapt = request.target === 'browser' ? String : hoistImports;
-    const inputs = Object.keys(metafile.inputs).filter((name) => !name.startsWith(`${runnerNamespace}:`)).map((name) => path.resolve(folder, name));
+    const inputs = Object.keys(metafile.inputs)
+      .filter((name) => !name.startsWith(`${runnerNamespace}:`))
+      .map((name) => path.resolve(folder, name));
     const isStale = inputs.some(
       (file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs,
     );

@@ -43,7 +43,10 @@ export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
       js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default function () { let __detcdExports;`,
     },
     footer: { js: 'return __detcdExports; }' },
-    plugins: [...(isTest ? [{ name: runnerNamespace, setup: substituteRunners }] : []), { name: 'detcd', setup: addHooks }],
+    plugins: [
+      ...(isTest ? [{ name: runnerNamespace, setup: substituteRunners }] : []),
+      { name: 'detcd', setup: addHooks },
+    ],
   };
 }
 

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { RunRequest } from '../../../sim/run/run.ts';
-import { type CandidateResult, caseOf, tryCandidate, type ParallelRunner } from '../../../sim/search/candidates.ts';
+import {
+  type CandidateResult,
+  caseOf,
+  tryCandidate,
+  type ParallelRunner,
+} from '../../../sim/search/candidates.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { alwaysFailing } from './tiny.ts';
 
@@ -15,7 +20,8 @@ function backwards(width: number, target: string, batches: number[]): ParallelRu
       const batch = candidates.slice(0, width);
       batches.push(batch.length);
       results.clear();
-      for (const each of batch.toReversed()) results.set(JSON.stringify(each), tryCandidate(base, each, target));
+      for (const each of batch.toReversed())
+        results.set(JSON.stringify(each), tryCandidate(base, each, target));
     },
     take: (candidate) => results.get(JSON.stringify(candidate)),
   };

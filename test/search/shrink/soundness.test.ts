@@ -136,7 +136,8 @@ it('gives one result for each budget, however many candidates run in parallel', 
     return {
       width: 3,
       start(candidates) {
-        for (const each of candidates) results.set(JSON.stringify(each), tryCandidate(requestOf(given), each, target));
+        for (const each of candidates)
+          results.set(JSON.stringify(each), tryCandidate(requestOf(given), each, target));
       },
       take: (candidate) => results.get(JSON.stringify(candidate)),
     };

@@ -2,12 +2,8 @@
 import { basename } from 'node:path';
 import { inspect, types } from 'node:util';
 import { nearName } from '../../../base/near_name.ts';
-import {
-  refused,
-  type RequestOptions,
-  type RequestResult,
-  type WorkloadPhase,
-} from '../../../run/clients.ts';
+import type { RequestOptions, RequestResult, WorkloadPhase } from '../../../run/clients.ts';
+import { refused } from '../../../run/process.ts';
 import { copyData } from '../../../run/datagrams.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
