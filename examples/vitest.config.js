@@ -1,2 +1,3 @@
-// Without this file, vitest would use the configuration of the parent repository.
-export default { test: { maxWorkers: '100%' } };
+// Without this file, vitest would use the configuration of the parent repository. A linked detcd is not in
+// node_modules, so vitest would also transform all of it, which slows down every run.
+export default { test: { maxWorkers: '100%', server: { deps: { external: [/dist.program.(?!vitest)/] } } } };

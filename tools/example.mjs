@@ -9,10 +9,14 @@ const folder = join(root, 'runs', 'example');
 const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
 );
-// Without its own configuration, vitest would use the repository's.
+// Without its own configuration, vitest would use the repository's. It would also transform all of detcd, which is
+// not in node_modules here, and that slows down every run.
 const files = [
   ...[...blocks].map(([, name, text]) => [name, text]),
-  ['vitest.config.js', 'export default {};\n'],
+  [
+    'vitest.config.js',
+    'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };\n',
+  ],
 ];
 mkdirSync(folder, { recursive: true });
 for (const [name, text] of files)

@@ -25,7 +25,7 @@ export interface SeedSearch<Failure> {
   readonly timeMs: number;
   readonly workers: Pick<TestWorkers, 'grow' | 'hasRoom' | 'run' | 'giveUpAt'>;
   readonly runHere: (seed: string) => Promise<SeedOutcome<Failure>>;
-  /** Called with the first result of each seed, as soon as it is known. */
+  /** Called as soon as a seed has passed anywhere, or has failed in the test's thread. */
   readonly onResult: (result: SwarmResult) => void;
 }
 
@@ -40,6 +40,7 @@ interface Entry<Failure> {
   here?: SeedOutcome<Failure>;
   /** Null if the worker died. */
   inWorker?: SwarmResult | null;
+  isReported?: true;
 }
 
 /** Runs the search to its end. */
@@ -60,6 +61,10 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     entries.push({ seed: next.value });
     return entries.at(-1);
   };
+  const report = (entry: Entry<Failure>, result: SwarmResult): void => {
+    if (entry.isReported !== true || !result.passed) onResult(result);
+    entry.isReported = true;
+  };
   const feedWorkers = (): void => {
     for (let entry; workers.hasRoom && (entry = takeFresh()) !== undefined;) void runInWorker(entry);
   };
@@ -67,8 +72,8 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     const result = await workers.run(entry.seed);
     if (isOver || entry.here !== undefined) return;
     entry.inWorker = result;
-    if (result !== null) onResult(result);
-    if (result?.passed !== true) suspects.push(entry);
+    if (result?.passed === true) report(entry, result);
+    else suspects.push(entry);
   };
 
   /** Returns the seed that this thread should run next, or undefined if the search is over. */
@@ -92,7 +97,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
       feedWorkers();
     }
     const outcome = (entry.here = await runHere(entry.seed)); // oxlint-disable-line no-await-in-loop
-    if (outcome.result !== null && !entry.inWorker) onResult(outcome.result);
+    if (outcome.result !== null) report(entry, outcome.result);
     if (outcome.failure !== undefined) isClosed = true;
     else if (entry.inWorker?.passed === false) {
       workers.giveUpAt(entry.inWorker);

@@ -121,7 +121,6 @@ function createSubstitutes(
   const describe = chainable((name, ...rest) => declareSuite(name, rest), {
     each: table((row) => (Array.isArray(row) ? row : [row])),
     for: table((row) => [row]),
-    // The runner evaluates the body of a skipped suite too, but must not run its tests.
     skip: chainable(() => undefined),
     skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
     runIf: (runs: unknown) => (runs ? describe : chainable(() => undefined)),
@@ -144,9 +143,7 @@ export function selectTest(path: string, tests: readonly DeclaredTest[]): Declar
     [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''),
   );
   const matches =
-    exact.length > 0
-      ? exact
-      : tests.filter(({ name }) => wanted === undefined || wanted === name || wanted.endsWith(` > ${name}`));
+    exact.length > 0 ? exact : tests.filter(({ name }) => wanted === undefined || wanted === name);
   const [test] = matches;
   if (test === undefined || matches.length > 1) {
     if (tests.length === 0) throw new UsageError(`${file} declares no simTest.`);

@@ -10,7 +10,6 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads';
 import { startThread } from '../../core/serve/config/package_root.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
-import { UsageError } from '../base/usage_error.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { ShrinkCase } from '../search/candidates.ts';
 import type { SwarmResult, SwarmRun } from '../search/swarm.ts';
@@ -173,8 +172,9 @@ const exited = (code: number): StructuredMessage =>
 
 /** Formats what a run threw as one line. */
 export function describeError(error: unknown): string {
-  if (error instanceof UsageError) return error.message;
-  return error instanceof Error ? `${error.name}: ${error.message}` : `threw ${String(error)}`;
+  if (!(error instanceof Error)) return `threw ${String(error)}`;
+  // By name, because an error from another thread has lost its class.
+  return error.name === 'UsageError' ? error.message : `${error.name}: ${error.message}`;
 }
 
 const tickMs = 1000;

@@ -35,6 +35,14 @@ describe('detcd swarm', () => {
     }
   });
 
+  it('starts the catalogue with short runs, and explains and reproduces their failures', () => {
+    const flags = ['--seeds', '3', '--jobs', '1', '--bug', 'heartbeat-commit-unclipped', '--json'];
+    expect(JSON.parse(swarm(...flags, '--out', 'short').out)).toHaveProperty('explanation');
+    swarm('--seeds', '1', '--from', '3', '--out', 'full');
+    const durations = (out: string) => resultsIn(out).results.map(({ durationMs }) => durationMs);
+    expect([durations('short'), durations('full')]).toEqual([[7000, 10_000, 14_000], [20_000]]);
+  });
+
   it('resumes where it stopped, and rejects different settings', () => {
     const again = (...more: string[]): CliResult =>
       swarm('calm-days', '--jobs', '1', '--out', 'resumed', ...short, ...more);

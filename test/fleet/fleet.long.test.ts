@@ -86,6 +86,27 @@ it('works in a folder without a server, and the dashboard is read-only', async (
   expect(detcdIn(folder, 'fleet', 'status').err).toContain('one command at a time');
 });
 
+it('runs the tests of a test file', () => {
+  const folder = project({
+    'package.json': '{"name":"mine","version":"1.0.0"}',
+    'a.test.mjs': `import { callback } from 'detcd';
+import { simTest } from 'detcd/vitest';
+const base = { machines: { a: callback(() => ({})) }, durationMs: 1000, nemesis: { faults: [] }, seeds: 1 };
+simTest('holds', { ...base, check: () => true });
+simTest('reads/writes ../ fail', { ...base, check: () => 'too high' });`,
+  });
+  expect(detcdIn(folder, 'fleet', 'submit', 'a.test.mjs', '--seeds', '4')).toMatchObject({
+    err: '',
+    code: 0,
+  });
+  expect(detcdIn(folder, 'fleet', 'work', '--shrink-attempts', '1').out).toMatch(
+    /too high[^]*no jobs are left/,
+  );
+  expect(detcdIn(folder, 'fleet', 'report', '--out', 'site').out).toContain('4 of 4 seeds');
+  const test = 'a.test.mjs#reads/writes ../ fail';
+  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', test).out).toContain('identical');
+});
+
 describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
   let postgres: Awaited<ReturnType<typeof startPostgres>>;
   beforeAll(async () => void (postgres = await startPostgres()));

@@ -225,6 +225,6 @@ it("a test's trace replays from the CLI once a file names its scenario", () => {
 });
 
 it('a test file is not mistaken for a scenario', () => {
-  const folder = project({ 'a.test.mjs': "throw new Error('no suite');" });
-  expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('is a test file');
+  const folder = project({ 'a.test.mjs': "import { test } from 'node:test'; test('plain', () => {});" });
+  expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('declares no simTest');
 });

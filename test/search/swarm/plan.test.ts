@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { canary, type SwarmPlan, swarmRuns } from '../../../sim/search/swarm.ts';
+import { canary, shortDurationMs, type SwarmPlan, swarmRuns } from '../../../sim/search/swarm.ts';
 
 const plan: SwarmPlan = {
   scenarios: ['a', 'b', 'c'],
@@ -54,4 +54,10 @@ describe('a plan', () => {
     for (let i = 0; i < 3000; i++) last = (runs.next().value as { seed: string }).seed;
     expect(last).toBe(String(5 + 999));
   });
+});
+
+it('gives every third seed a full run, whichever seed comes first', () => {
+  const runs = [...swarmRuns({ ...plan, scenarios: ['a'], hasShortRuns: true, canaryEvery: 2 })];
+  expect(runs.flatMap((run) => (run.isShort ? [run.seed] : []))).toEqual(['5', '7', '8', '10', '11']);
+  expect([30_000, 20_000, 500].map(shortDurationMs)).toEqual([10_000, 7000, 500]);
 });

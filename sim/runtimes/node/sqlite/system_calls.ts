@@ -11,34 +11,14 @@
 import { msg } from '../../../base/message.ts';
 import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
 import type { RecordLock } from '../../../world/disk/record_locks.ts';
+import { WasiErrno } from '../../wasi_errno.ts';
 import { codeOf } from '../fs/errors.ts';
 import { FileCalls, typeBits } from '../fs/requests.ts';
 import { locationOf, type NodeProcess } from '../process.ts';
 import type { Heap } from './heap.ts';
 
 /** Emscripten numbers its errors as WASI does. */
-const errnos: Readonly<Record<string, number>> = {
-  EACCES: 2,
-  EAGAIN: 6,
-  EBADF: 8,
-  EBUSY: 10,
-  EEXIST: 20,
-  EFBIG: 22,
-  EINVAL: 28,
-  EIO: 29,
-  EISDIR: 31,
-  ELOOP: 32,
-  EMFILE: 33,
-  ENAMETOOLONG: 37,
-  ENODEV: 43,
-  ENOENT: 44,
-  ENOSPC: 51,
-  ENOSYS: 52,
-  ENOTDIR: 54,
-  ENOTEMPTY: 55,
-  EPERM: 63,
-  EROFS: 69,
-};
+const errnos: Readonly<Record<string, number>> = WasiErrno;
 const errnoOf = (code: string): number => errnos[code] ?? errnoOf('EIO');
 
 const OpenFlag = {
