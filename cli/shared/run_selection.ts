@@ -12,7 +12,7 @@ import { UsageError } from '../../sim/base/usage_error.ts';
 import type { CommandPaths } from '../../sim/api/command_lines.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
 import { namesFile, testsIn } from '../../sim/api/scenario_file.ts';
-import { type DeclaredTest, namesTestFile, parseTestPath } from '../../sim/api/test_file.ts';
+import { type DeclaredTest, namesTestFile, parseTestPath, selectTest } from '../../sim/api/test_file.ts';
 import { printError } from '../../core/serve/host/printing.ts';
 import {
   checkRunsOnUpstream,
@@ -57,6 +57,7 @@ export function runChoice(
  */
 export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
   const chosen = resolveScenario(name);
+  if (!runFlagNames.some((flag) => flag !== 'seed' && flag in flags)) warnOfIgnoredOption(name);
   return { ...chosen, ...runChoice(flags, chosen.scenario) };
 }
 
@@ -66,24 +67,31 @@ export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
  */
 export function withAllTests(names: readonly string[]): string[] {
   return names.flatMap((name) => {
-    if (!namesTestFile(name) || parseTestPath(name).test !== undefined) return [name];
+    if (!namesTestFile(name)) return [name];
+    if (parseTestPath(name).test !== undefined) return (warnOfIgnoredOption(name), [name]);
     const tests = testsIn(name);
+    if (tests.length === 0) return [name];
     const kept = tests.filter((test) => {
       const option = specialOptionOf(test);
       if (option !== undefined)
         printError(`skipped, because it has \`${option}\`: ${name}#${test.fullName}\n`);
       return option === undefined;
     });
-    if (tests.length === 0) throw new UsageError(`${name} declares no simTest.`);
     if (kept.length === 0)
       throw new UsageError(`${name}: every test was skipped. To run one anyway, name it as FILE#TEST.`);
     return tests.length === 1 ? [name] : kept.map(({ fullName }) => `${name}#${fullName}`);
   });
 }
 
+function warnOfIgnoredOption(name: string): void {
+  const option = namesTestFile(name) ? specialOptionOf(selectTest(name, testsIn(name))) : undefined;
+  if (option !== undefined && option !== 'finds')
+    printError(`warning: ${name}: the test's \`${option}\` option does not apply here. Only flags do.\n`);
+}
+
 /** Returns an option of a test that changes its runs or its verdict, and is not part of its scenario. */
 function specialOptionOf({ options, scenario }: DeclaredTest): string | undefined {
-  return ['finds', 'crashPoints', ...Object.keys(overridesSchema.shape)].find(
+  return [...Object.keys(overridesSchema.shape), 'crashPoints', 'finds'].find(
     (key) => (options[key] ?? false) !== false && options[key] !== Reflect.get(scenario, key),
   );
 }

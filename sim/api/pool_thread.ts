@@ -3,9 +3,11 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import type { CompleteScenario } from '../run/scenario.ts';
 import { tryCandidate } from '../search/candidates.ts';
+import type { SwarmResult } from '../search/swarm.ts';
 import { encodeRunFile } from '../trace/codec.ts';
 import { scenarioIn } from './scenario_file.ts';
 import { runOne } from './swarm_runs.ts';
+import { unwatched } from './watchdog.ts';
 import type { CandidateReply, CandidateTask, PoolThreadData, ScenarioFile, SeedTask } from './worker_pool.ts';
 
 const { port, completed } = workerData as PoolThreadData;
@@ -24,7 +26,7 @@ function scenarioFor(name: string, files: readonly ScenarioFile[]): CompleteScen
 function replyTo({ scenario, files, base, candidate, target }: CandidateTask): CandidateReply {
   try {
     const request = { ...base, scenario: scenarioFor(scenario, files) };
-    const { violations, file } = tryCandidate(request, candidate, target);
+    const { violations, file } = unwatched(() => tryCandidate(request, candidate, target));
     return { violations, bytes: file && encodeRunFile(file) };
   } catch {
     // The shrinker then runs the candidate itself, and gets the error if the candidate is its cause.
@@ -37,7 +39,9 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
   if (task.kind === 'candidate') port.postMessage(replyTo(task));
   else {
     const { files, ...settings } = task.settings;
-    parentPort?.postMessage(runOne(task.run, scenarioFor(task.run.scenario, files), settings));
+    const scenario = scenarioFor(task.run.scenario, files);
+    const run = (): SwarmResult => runOne(task.run, scenario, settings);
+    parentPort?.postMessage(task.isOptional ? unwatched(run) : run());
   }
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);

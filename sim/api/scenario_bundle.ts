@@ -1,5 +1,14 @@
 /** The temporary bundles from which scenario files are evaluated again, and their stack traces. */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { findSourceMap } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,11 +16,11 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
+import { contentHash } from '../runtimes/node/disk_cache.ts';
 import { ignoringErrors, isRunning } from './core_share.ts';
 
 const abandonedMs = 24 * 3_600_000;
 let folder: string | undefined;
-let bundleCount = 0;
 
 /**
  * Bundles a scenario's or a test's file, and returns the path of the result, which is deleted at exit. Throws UsageError
@@ -20,8 +29,12 @@ let bundleCount = 0;
 export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
   const result = bundle({ file: absolute, target });
   if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
-  const out = join((folder ??= createFolder()), `${++bundleCount}.scenario-bundle.mjs`);
-  writeFileSync(out, result.code);
+  const out = join(
+    (folder ??= createFolder()),
+    `${contentHash(result.code).slice(0, 16)}.scenario-bundle.mjs`,
+  );
+  // Another thread may be reading it.
+  if (!existsSync(out)) writeFileSync(out, result.code);
   return out;
 }
 

@@ -76,19 +76,12 @@ export function loadScenario(path: string): LoadedScenario {
   return found;
 }
 
-const testBundles = new Map<string, Omit<LoadedScenario, 'scenario'>>();
 const testsByBundle = new Map<string, readonly DeclaredTest[]>();
 
 /** Bundles a test file without evaluating it. Throws UsageError. */
 export function bundleTestFile(path: string): Omit<LoadedScenario, 'scenario'> {
   const { file } = parseTestPath(path);
-  const absolute = resolve(file);
-  const found = testBundles.get(absolute) ?? {
-    source: sourceOf(file),
-    module: writeBundle(file, absolute, 'test'),
-  };
-  testBundles.set(absolute, found);
-  return found;
+  return { source: sourceOf(file), module: writeBundle(file, resolve(file), 'test') };
 }
 
 /** Returns the `simTest`s of a test file. Throws UsageError. */
@@ -103,7 +96,8 @@ export function testsIn(path: string, module = bundleTestFile(path).module): rea
 /** A test's scenario is not reloaded for each run, because it is not in the test runner either. */
 function scenarioOfTest(path: string, module: string): CompleteScenario {
   const tests = testsIn(path, module);
-  const { scenario: given, options, fullName } = selectTest(path, tests);
+  const test = selectTest(path, tests);
+  const { scenario: given, options } = test;
   const { file } = parseTestPath(path);
   const scenario =
     typeof options['file'] === 'string'
@@ -111,9 +105,11 @@ function scenarioOfTest(path: string, module: string): CompleteScenario {
       : completeScenario(given, file);
   if (tests.length === 1) return scenario;
   // The tests of a file usually share a default name, but a swarm tells its scenarios apart by name.
+  const slug = slugOf(test.fullName);
+  const number = tests.filter(({ fullName }) => slugOf(fullName) === slug).indexOf(test) + 1;
   const rename = (each: CompleteScenario): CompleteScenario => ({
     ...each,
-    name: `${each.name}-${slugOf(fullName)}`,
+    name: `${each.name}-${slug}${number > 1 ? `-${number}` : ''}`,
     seedPrefix: each.seedPrefix ?? each.name,
   });
   const [renamed, reload] = [rename(scenario), reloaderOf(scenario)];

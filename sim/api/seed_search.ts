@@ -10,10 +10,12 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { SwarmResult } from '../search/swarm.ts';
 import type { TestWorkers } from './test_workers.ts';
 
-/** The outcome of a seed in the test's thread. `result` is null if the run has no valid verdict. */
-export type SeedOutcome<Failure> =
-  | { readonly result: SwarmResult; readonly failure?: undefined }
-  | { readonly result: SwarmResult | null; readonly failure: Failure };
+/** The outcome of a seed in the test's thread. */
+export interface SeedOutcome<Failure> {
+  readonly result: SwarmResult;
+  /** Absent if the seed passed. */
+  readonly failure?: Failure;
+}
 
 export interface SeedSearch<Failure> {
   /** The saved seeds. They come first, always run, and stay in the test's thread, which has their faults. */
@@ -23,7 +25,9 @@ export interface SeedSearch<Failure> {
   readonly freshCount: number;
   /** The wall time after which no further new seed starts. */
   readonly timeMs: number;
-  readonly workers: Pick<TestWorkers, 'grow' | 'hasRoom' | 'run' | 'giveUpAt'>;
+  readonly workers: Pick<TestWorkers, 'grow' | 'hasRoom' | 'run' | 'giveUpAt' | 'isUsable'>;
+  /** The new seeds that need not run, with their passes. */
+  readonly resumed: ReadonlyMap<string, SwarmResult>;
   readonly runHere: (seed: string) => Promise<SeedOutcome<Failure>>;
   /** Called as soon as a seed has passed anywhere, or has failed in the test's thread. */
   readonly onResult: (result: SwarmResult) => void;
@@ -51,15 +55,20 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   /** The seeds that failed or died in a worker. No new seed starts until this thread has run them. */
   let suspects: Entry<Failure>[] = [];
   let reference: SwarmResult | undefined;
-  let [passed, isClosed, isOver] = [0, false, false];
+  let [passed, startedCount, isClosed, isOver, trustsWorkers] = [0, 0, false, false, true];
 
   const takeFresh = (): Entry<Failure> | undefined => {
     // However short the time is, one new seed runs.
-    isClosed ||= entries.length > saved.length && performance.now() >= endMs;
-    const next = isClosed || suspects.length > 0 ? undefined : fresh.next();
-    if (next === undefined || next.done === true) return undefined;
-    entries.push({ seed: next.value });
-    return entries.at(-1);
+    isClosed ||= startedCount > 0 && performance.now() >= endMs;
+    if (isClosed || suspects.length > 0) return undefined;
+    for (let next = fresh.next(); next.done !== true; next = fresh.next()) {
+      const result = search.resumed.get(next.value);
+      entries.push({ seed: next.value, ...(result && { here: { result } }) });
+      if (result !== undefined) continue;
+      startedCount++;
+      return entries.at(-1);
+    }
+    return undefined;
   };
   const report = (entry: Entry<Failure>, result: SwarmResult): void => {
     if (entry.isReported !== true || !result.passed) onResult(result);
@@ -76,10 +85,19 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     else suspects.push(entry);
   };
 
+  const firstUndecided = (): Entry<Failure> | undefined => {
+    while (passOf(entries[passed]) !== undefined) passed++;
+    return entries[passed];
+  };
+
   /** Returns the seed that this thread should run next, or undefined if the search is over. */
   const choose = (): Entry<Failure> | undefined => {
-    while (passOf(entries[passed]) !== undefined) passed++;
-    const earliest = entries[passed];
+    if (trustsWorkers && !workers.isUsable) {
+      // The passes that the workers have delivered cannot be trusted either.
+      for (const each of entries) each.inWorker = null;
+      [passed, trustsWorkers] = [0, false];
+    }
+    const earliest = firstUndecided();
     if (earliest?.here !== undefined) return undefined;
     if (passed < saved.length) return earliest;
     const failedAt = isClosed ? entries.findIndex(({ here }) => here?.failure !== undefined) : -1;
@@ -87,7 +105,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
       (each) => each.here === undefined && (failedAt < 0 || entries.indexOf(each) < failedAt),
     );
     const [suspect] = suspects.sort((a, b) => entries.indexOf(a) - entries.indexOf(b));
-    return suspect ?? takeFresh() ?? earliest;
+    return suspect ?? takeFresh() ?? firstUndecided();
   };
 
   for (let entry = choose(); entry !== undefined; entry = choose()) {
@@ -97,14 +115,10 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
       feedWorkers();
     }
     const outcome = (entry.here = await runHere(entry.seed)); // oxlint-disable-line no-await-in-loop
-    if (outcome.result !== null) report(entry, outcome.result);
+    report(entry, outcome.result);
     if (outcome.failure !== undefined) isClosed = true;
-    else if (entry.inWorker?.passed === false) {
-      workers.giveUpAt(entry.inWorker);
-      // Their passes cannot be trusted either.
-      for (const each of entries) each.inWorker = null;
-      passed = 0;
-    } else if (!isSaved) reference ??= passOf(entry);
+    else if (entry.inWorker?.passed === false) workers.giveUpAt(entry.inWorker);
+    else if (!isSaved) reference ??= outcome.result;
     // This receives the workers' results, and lets the test runner enforce its timeout.
     await yieldToEventLoop(); // oxlint-disable-line no-await-in-loop
   }
@@ -116,7 +130,6 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
 }
 
 function passOf<Failure>(entry: Entry<Failure> | undefined): SwarmResult | undefined {
-  if (entry?.here !== undefined)
-    return entry.here.failure === undefined ? (entry.here.result ?? undefined) : undefined;
+  if (entry?.here !== undefined) return entry.here.failure === undefined ? entry.here.result : undefined;
   return entry?.inWorker?.passed === true ? entry.inWorker : undefined;
 }

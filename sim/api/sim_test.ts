@@ -2,25 +2,22 @@
  * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
  */
 import { basename, join, relative } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import * as z from 'zod';
 import { printOut } from '../../core/serve/host/printing.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
-import { messageOfError } from '../base/message.ts';
+import { messageOfError, verbatim } from '../base/message.ts';
 import { inconclusiveReasons } from '../run/earned_pass.ts';
 import { fullySimulated } from '../run/process.ts';
-import { type RunRequest, runScenario } from '../run/run.ts';
+import type { RunRequest } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
 import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
-import { shrink, ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
-import { activitiesOf, resultOf, type SwarmResult } from '../search/swarm.ts';
-import type { RunFile } from '../trace/codec.ts';
+import type { ShrinkOptions } from '../search/shrink.ts';
+import { activitiesOf, brokenResult, resultOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
-import type { Violation } from '../trace/violation.ts';
+import { createViolation, type Violation } from '../trace/violation.ts';
 import { reproduceCommand } from './command_lines.ts';
 import { completeScenario } from './complete_scenario.ts';
-import { findDivergence } from './confirm.ts';
 import { describeFailures, summarizeSearch } from './crash_point_report.ts';
 import { formatElapsed, plural, slugOf } from './format.ts';
 import { summarizePass } from './pass_summary.ts';
@@ -35,22 +32,23 @@ import {
   seedOf,
   withStoredFaults,
 } from './regressions.ts';
-import { claimDirectory, reportIn, textWithoutCredentials, writeRunFiles } from './run_files.ts';
+import { claimDirectory, reportIn, textWithoutCredentials } from './run_files.ts';
 import { overridesSchema, type RunOverrides } from './run_overrides.ts';
 import { loadScenario, sourceOf } from './scenario_file.ts';
 import { type SeedOutcome, searchSeeds } from './seed_search.ts';
-import { activeCollector } from './test_file.ts';
+import { optionsFor } from './swarm_runs.ts';
+import { type CheckedRun, checkedRunner, explainFailure, isDebugging } from './test_failure.ts';
+import { activeCollector, ownFileHint } from './test_file.ts';
+import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
 import { jobsMax, jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
 import { TestWorkers } from './test_workers.ts';
 import { version } from '../../core/version.ts';
-import { resultsVersion, type SessionLine } from '../search/swarm_results.ts';
+import { resultsVersion } from '../search/swarm_results.ts';
 import type { RunSettings } from './worker_pool.ts';
 import { recordOutcome, type TestOutcome } from './suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from './test_scenario.ts';
 import { callerOf } from './user_code.ts';
-import { describeShrinking, explained, explainedShrunk } from './explained_run.ts';
-import { detailsBesides, formatExplanation } from './explanation_text.ts';
 
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
@@ -131,7 +129,7 @@ const goalSeedsMin = 10;
  * written to `runs/`, where `index.html` lists all tests. The test also fails if it is inconclusive: a property
  * read only empty data, a kind of operation never succeeded, or no fault was injected. A pass prints one line, and
  * a long test prints its progress. DETCD_SEED=N runs only that seed, and DETCD_SHARD=I/N part I of N of the seeds.
- * Throws UsageError if an option or the scenario is invalid.
+ * DETCD_RESUME=1 continues an interrupted test. Throws UsageError if an option or the scenario is invalid.
  *
  * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
  * survives their crashes, which can hide a bug. Declare a program's state inside its function.
@@ -177,10 +175,21 @@ export type Declare = (
   body: (testPath?: string, fullName?: string) => Promise<void>,
 ) => void;
 
+/** What only some test runners have. */
+export interface RunnerFeatures {
+  readonly importModule?: ImportModule;
+  /** Whether the runner executes files of the user's before each test file. */
+  readonly hasSetupFiles?: () => boolean;
+}
+
 /** The longest that a timer can wait. */
 const neverMs = 2 ** 31 - 1;
 
-export function simTestOf(runner: RunnerName, declare: Declare, importModule?: ImportModule): SimTest {
+export function simTestOf(
+  runner: RunnerName,
+  declare: Declare,
+  { importModule, hasSetupFiles }: RunnerFeatures = {},
+): SimTest {
   return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
@@ -197,7 +206,7 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
     if (collect !== undefined) return collect(name, options, scenario);
     const { frame, file } = callerOf(simTest);
     const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options), neverMs);
-    const occurrence = count(declarationCounts, JSON.stringify([file, name]));
+    const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     declare(name, limitMs, async (testPath = file, fullName = name) => {
       const record = (outcome: TestOutcome): void =>
         recordOutcome(
@@ -219,6 +228,8 @@ export function simTestOf(runner: RunnerName, declare: Declare, importModule?: I
             fullName,
             occurrence,
             onProgress,
+            timeoutMs: limitMs,
+            hasSetupFiles: hasSetupFiles?.() ?? false,
           }),
         });
       } catch (error) {
@@ -244,7 +255,7 @@ const runsDirectory = 'runs';
 const declarationCounts = new Map<string, number>();
 
 /** Increments a counter, and returns its new value. */
-function count(counts: Map<string, number>, key: string): number {
+function increment(counts: Map<string, number>, key: string): number {
   counts.set(key, (counts.get(key) ?? 0) + 1);
   return counts.get(key) ?? 0;
 }
@@ -266,6 +277,9 @@ export interface TestContext {
   /** Tells apart the tests of one file that have the same name. */
   readonly occurrence: number;
   readonly onProgress: (progress: string) => void;
+  /** The wall time after which the runner has given up on the test. */
+  readonly timeoutMs: number;
+  readonly hasSetupFiles: boolean;
 }
 
 /** Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError. */
@@ -274,14 +288,17 @@ export async function runSimTest(
   options: SimTestOptions,
   given: object,
   testPath: string,
-  {
-    runner = 'vitest',
-    fullName = name,
-    occurrence = 1,
-    onProgress = () => undefined,
-  }: Partial<TestContext> = {},
+  context: Partial<TestContext> = {},
 ): Promise<string> {
-  const test = new RunningTest(name, options, given, testPath, { runner, fullName, occurrence, onProgress });
+  const test = new RunningTest(name, options, given, testPath, {
+    runner: 'vitest',
+    fullName: name,
+    occurrence: 1,
+    onProgress: () => undefined,
+    timeoutMs: Infinity,
+    hasSetupFiles: false,
+    ...context,
+  });
   try {
     return await test.run();
   } finally {
@@ -303,6 +320,8 @@ class RunningTest {
   private readonly corpus: ReturnType<typeof readCorpus>;
   private readonly seeds: TestSeeds;
   private readonly progress: TestProgress;
+  private readonly results: TestResults | undefined;
+  private finishedCount: number;
   private readonly workers: TestWorkers;
   private readonly searches: CrashPointSearch[] = [];
   private readonly runChecked = checkedRunner((wallMs) => this.workers.noteRun(wallMs));
@@ -329,26 +348,27 @@ class RunningTest {
     );
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
-    this.progress = new TestProgress({
-      name,
-      seeds: this.seedCount,
-      timeMs,
-      open: () => this.openResults(),
-      keepsResults: this.seeds.shard.count > 1,
-      onProgress: context.onProgress,
-    });
+    this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
+    // Reproducing one seed must not replace the results of all.
+    this.results = process.env['DETCD_SEED'] === undefined ? this.createResults(jobs ?? 1) : undefined;
+    this.finishedCount = this.results?.resumed.size ?? 0;
     this.workers = new TestWorkers({
       name: this.scenario.name,
       path: loadedFile ?? this.address,
       settings: this.settings,
       jobs: isSingle || crashPoints !== false ? 1 : jobs,
+      // A setup file may mock a module, and a worker that lacks the mock may still agree on the first seed.
+      obstacle:
+        context.hasSetupFiles && loadedFile === undefined && options.jobs === undefined
+          ? `worker threads do not run \`setupFiles\`. If the scenario does not depend on them, set the test's \`jobs\`. Otherwise: ${ownFileHint}`
+          : undefined,
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
   }
 
   async run(): Promise<string> {
-    const { name, seeds, options, workers, progress } = this;
+    const { name, seeds, options, workers } = this;
     if (this.seedCount === 0) {
       if (
         seeds.shard.count === 1 ||
@@ -365,7 +385,8 @@ class RunningTest {
       timeMs: options.timeMs ?? Infinity,
       workers,
       runHere: (seed) => this.runSeed(seed),
-      onResult: (result) => progress.add(result, workers.jobs),
+      resumed: this.results?.resumed ?? new Map(),
+      onResult: (result) => this.onResult(result),
     });
     if (failure === undefined) return this.confirmPass(passes);
     if (failure.problem === null && isSought(failure.file.info.verdict, options))
@@ -375,7 +396,7 @@ class RunningTest {
 
   close(): void {
     this.workers.close();
-    this.progress.close();
+    this.results?.close();
   }
 
   private get seedCount(): number {
@@ -405,32 +426,54 @@ class RunningTest {
     return goals ?? seeds >= goalSeedsMin;
   }
 
-  private openResults(): { directory: string; session: SessionLine } {
-    const { scenario, testPath, context, seedCount } = this;
-    const preferred = join(runsDirectory, basename(testPath), slugOf(context.fullName));
-    const source = {
-      path: this.scenarioFile ?? this.address,
-      crc32c: sourceOf(this.scenarioFile ?? testPath).crc32c,
-    };
-    return {
-      directory: claimDirectory(preferred, [testPath, context.fullName, context.occurrence]),
+  private createResults(jobs: number): TestResults {
+    const { scenarioFile, testPath, context, options } = this;
+    return new TestResults({
+      preferred: join(runsDirectory, basename(testPath), slugOf(context.fullName)),
+      owner: [testPath, context.fullName, context.occurrence],
+      scenario: this.scenario.name,
+      source: () => ({
+        path: scenarioFile ?? this.address,
+        crc32c: sourceOf(scenarioFile ?? testPath).crc32c,
+      }),
       session: {
         kind: 'detcd swarm',
         version: resultsVersion,
         build: version,
         ...this.settings,
-        scenarios: [scenario.name],
-        sources: { [scenario.name]: source },
-        goalRuns: this.hasGoals ? Math.min(this.options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
-        jobs: this.workers.jobs,
+        goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
+        jobs,
         shard: this.seeds.shard,
-        ...(this.options.timeMs === undefined && { runs: seedCount }),
+        ...(options.timeMs === undefined && { runs: this.seedCount }),
       },
-    };
+      // The summary of a search of crash points is not in the file.
+      resumes: process.env['DETCD_RESUME'] === '1' && !options.crashPoints,
+    });
+  }
+
+  private onResult(result: SwarmResult): void {
+    const { progress, results } = this;
+    if (progress.isLong) results?.keep();
+    // A saved seed runs again even if the test resumes.
+    if (results?.resumed.has(result.seed) !== true || !result.passed) {
+      results?.add({ ...result, endedMs: Math.round(progress.elapsedMs) });
+      this.finishedCount++;
+    }
+    if (!result.passed) return progress.isLong ? progress.print(`seed ${result.seed} failed`) : undefined;
+    const text = progress.countSeeds(this.finishedCount, this.workers.jobs);
+    if (text !== undefined)
+      this.context.onProgress(
+        results?.path === undefined ? text : `${text}. DETCD_RESUME=1 continues from ${results.path}`,
+      );
   }
 
   private async runSeed(seed: string): Promise<SeedOutcome<FailedSeed>> {
     const { options, scenario, corpusFile, corpus } = this;
+    // A runner that times out only stops waiting for the test.
+    if (this.progress.elapsedMs > this.context.timeoutMs)
+      throw new SimTestError(
+        `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
+      );
     const startMs = performance.now();
     const seeded = { ...this.settings, scenario, seed };
     const search = await searchCrashPoints(seeded, options);
@@ -441,8 +484,17 @@ class RunningTest {
         : runToReport(search, seeded, options);
     const run = this.runChecked(request);
     const failure = { ...run, request, search };
-    if (run.problem !== null) return { result: null, failure };
-    const result = resultOf(run.file, false, { wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
+    const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
+    if (run.problem !== null) {
+      const broken = { scenario: scenario.name, seed, canary: false };
+      const id = run.file === null ? 'run/no-exception' : 'run/deterministic';
+      const violation = createViolation(id, verbatim(run.problem[0] ?? ''), 0);
+      return {
+        result: brokenResult(broken, optionsFor(broken, scenario, this.settings), violation, timing),
+        failure,
+      };
+    }
+    const result = resultOf(run.file, false, timing);
     return result.passed ? { result } : { result, failure };
   }
 
@@ -515,13 +567,15 @@ class RunningTest {
     }
     if (options.finds !== undefined)
       throw new SimTestError(`none of ${passes.length} seeds found ${String(options.finds)}`);
+    const resumedCount = this.results?.resumed.size ?? 0;
     const isOutOfTime = passes.length < this.seedCount;
     const reached = new Set(passes.flatMap((result) => result.reached));
     const missed = this.scenario.sometimes.map(({ goal }) => goal).filter((goal) => !reached.has(goal));
     if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
       throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
     const summary = [
-      `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(options.timeMs ?? 0)}` : ''}`,
+      `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
+      ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
       searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
     ].join(', ');
     const warnings = new Set(passes.flatMap(warningLines));
@@ -552,46 +606,6 @@ function runToReport(
   return failure?.request ?? { ...request, faultSchedule: [] };
 }
 
-/** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
-type CheckedRun =
-  | { readonly file: RunFile; readonly problem: null }
-  | { readonly file: RunFile | null; readonly problem: readonly string[] };
-
-/** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
-const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
-
-/**
- * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
- * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
- * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
- */
-function checkedRunner(onRun: (wallMs: number) => void): (request: RunRequest) => CheckedRun {
-  let first: readonly [RunRequest, RunFile] | undefined;
-  const timed = <Result>(run: () => Result): Result => {
-    const startMs = performance.now();
-    const result = run();
-    onRun(performance.now() - startMs);
-    return result;
-  };
-  return (request) => {
-    try {
-      const file = timed(() => runScenario(request));
-      if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
-      const repeat = (): string[] | null => findDivergence(request, file);
-      // A failure is repeated in a new thread, so its time says nothing about later runs.
-      const problem =
-        (file.info.verdict.passed ? timed(repeat) : repeat()) ??
-        (first === undefined ? null : findDivergence(...first));
-      first ??= [request, file];
-      return problem === null ? { file, problem: null } : { file, problem };
-    } catch (error) {
-      if (error instanceof UsageError) return { file: null, problem: [error.message] };
-      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      return { file: null, problem: ['the run threw', ...stack.split('\n')] };
-    }
-  };
-}
-
 function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
   // If a program could not be simulated, the other violations say nothing about the known bug.
   const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
@@ -601,65 +615,6 @@ function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
   );
 }
 
-/** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
-function explainFailure(
-  request: RunRequest,
-  file: RunFile,
-  options: ShrinkOptions,
-  test: string,
-  directory: string,
-): string[] {
-  const {
-    violations: [violation],
-    checks,
-  } = file.info.verdict;
-  if (violation === undefined) {
-    const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
-    return [
-      ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
-      writeTimeline(file, directory),
-    ];
-  }
-  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, options, test);
-  // The message describes the run that the report shows.
-  const { explanation, verdict } = shrunk.file.info;
-  const shown = verdict.violations[0] ?? violation;
-  const { id, message, location } = shown;
-  return [
-    `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
-    ...detailsBesides(shown, explanation),
-    '',
-    ...(explanation === undefined ? [] : formatExplanation(explanation)),
-    ...shrunk.lines,
-    writeTimeline(shrunk.file, directory),
-  ];
-}
-
-function shrinkFailure(
-  request: RunRequest,
-  original: RunFile,
-  options: ShrinkOptions,
-  test: string,
-): { file: RunFile; lines: string[] } {
-  try {
-    const shrunk = shrink(request, { ...options, original });
-    const file = explainedShrunk(request, shrunk, { test });
-    const lines = describeShrinking(file.info, shrunk);
-    if (!shrunk.exhausted)
-      lines.push(
-        `Shrinking stopped after ${plural(options.attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
-      );
-    return { file, lines };
-  } catch (error) {
-    // The violation matters more than what went wrong with a smaller run.
-    if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
-    return {
-      file: explained(request, original, { test }),
-      lines: [`It could not be shrunk: ${error.message}`],
-    };
-  }
-}
-
 /** How often each test name has failed in this process. Tests in different suites may share a name. */
 const failureCounts = new Map<string, number>();
 
@@ -667,12 +622,7 @@ const failureCounts = new Map<string, number>();
 function directoryFor(testPath: string, name: string, seed: string): string {
   const key = JSON.stringify([testPath, name, seed]);
   const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${seed}`);
-  return claimDirectory(preferred, [key, count(failureCounts, key)]);
-}
-
-function writeTimeline(file: RunFile, directory: string): string {
-  const { trace, report } = writeRunFiles(directory, file);
-  return `report: ${pathToFileURL(report ?? trace).href}`;
+  return claimDirectory(preferred, [key, increment(failureCounts, key)]);
 }
 
 function quoted(word: string): string {

@@ -9,7 +9,7 @@
  *
  * A test is addressed as `FILE#NAME`, where NAME may start with the names of its suites.
  */
-import { format } from 'node:util';
+import { format, inspect } from 'node:util';
 import { shellQuote } from '../../core/serve/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario.ts';
@@ -39,6 +39,10 @@ type Call = (...args: unknown[]) => unknown;
 // A global, because a test runner may load detcd a second time.
 const collectorKey = Symbol.for('detcd: collect tests');
 
+/** What lets workers and the CLI load a scenario whose test file they cannot load. */
+export const ownFileHint =
+  "Move the scenario to a file of its own, and name that in the test's `file` option.";
+
 /** Splits `FILE#NAME`. `test` is undefined if the path has no such suffix. */
 export function parseTestPath(path: string): { readonly file: string; readonly test: string | undefined } {
   const [, file = path, test] = /^(.*?\.[cm]?[jt]sx?)#(.*)$/s.exec(path) ?? [];
@@ -55,29 +59,49 @@ export function activeCollector(): TestCollector | undefined {
   return Reflect.get(globalThis, collectorKey) as TestCollector | undefined;
 }
 
-/** Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares. */
+/** Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares.
+ * Throws UsageError if a suite is async, because it may declare further tests later. */
 export function collectTests(evaluate: () => unknown): DeclaredTest[] {
   const found: { suite: Suite; test: Omit<DeclaredTest, 'needs'> }[] = [];
-  const bodies: [Suite, () => unknown][] = [[{ names: [], parent: null }, evaluate]];
-  let current: Suite;
+  const root: Suite = { names: [], parent: null };
+  const pending: Promise<unknown>[] = [];
+  let current = root;
+  let deferred: (() => void)[] = [];
+  let isVitest = false;
+  const evaluateSuite = (suite: Suite, body: () => unknown): void => {
+    const outer = [current, deferred] as const;
+    [current, deferred] = [suite, []];
+    const result = body();
+    if (result instanceof Promise) pending.push(result);
+    for (const inner of deferred) inner();
+    [current, deferred] = outer;
+  };
+  const addSuite = (name: string, body: () => unknown): void => {
+    const suite = { names: [...current.names, name], parent: current };
+    // The order decides which value a body sees in a variable that is assigned again.
+    if (isVitest) deferred.push(() => evaluateSuite(suite, body));
+    else evaluateSuite(suite, body);
+  };
   const collect: TestCollector = (name, options, scenario) => {
     const fullName = [...current.names, name].join(' > ');
     found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario } });
   };
   const substitutes = createSubstitutes(
-    (name, body) => bodies.push([{ names: [...current.names, name], parent: current }, body]),
-    (name) => (current.needs ??= name),
+    addSuite,
+    (name) => void (current.needs ??= name),
+    () => isVitest,
   );
+  const runner = { ...substitutes, useVitest: () => (isVitest = true) };
   // Jest and vitest can also provide their functions as globals.
-  withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: substitutes, [collectorKey]: collect }, () => {
-    // As in vitest, a suite's body is evaluated after the code around it.
-    for (const [suite, body] of bodies) {
-      current = suite;
-      const result = body();
-      // The tests that an async body declares after its first `await` are not collected.
-      if (result instanceof Promise) result.catch(() => undefined);
-    }
-  });
+  withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: runner, [collectorKey]: collect }, () =>
+    evaluateSuite(root, evaluate),
+  );
+  if (pending.length > 0) {
+    // The rest of those bodies must not declare real tests.
+    Reflect.set(globalThis, collectorKey, () => undefined);
+    void Promise.allSettled(pending).then(() => Reflect.deleteProperty(globalThis, collectorKey));
+    throw new UsageError(`an async \`describe\` needs its test runner. ${ownFileHint}`);
+  }
   const needsOf = (suite: Suite | null): string | undefined =>
     suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
   return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
@@ -109,10 +133,16 @@ function chainable(call: Call, members: Readonly<Record<string, unknown>> = {}):
 function createSubstitutes(
   addSuite: (name: string, body: () => unknown) => void,
   addNeed: (name: string) => void,
+  isVitest: () => boolean,
 ): Record<string, unknown> {
   const declareSuite = (name: unknown, rest: readonly unknown[], row: readonly unknown[] = []): void => {
     const body = rest.find((each): each is Call => typeof each === 'function');
-    const title = typeof name === 'function' ? name.name : String(name);
+    const template = typeof name === 'function' ? name.name : String(name);
+    const title = template.replaceAll(/\$(\w+)/g, (all, key: string) => {
+      const value: unknown = Reflect.get(Object(row[0]), key);
+      if (value === undefined) return all;
+      return typeof value === 'string' && !isVitest() ? value : inspect(value);
+    });
     const placeholders = title.match(/%[sdifjo]/g)?.length ?? 0;
     if (body !== undefined) addSuite(format(title, ...row.slice(0, placeholders)), () => body(...row));
   };
@@ -125,7 +155,7 @@ function createSubstitutes(
     skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
     runIf: (runs: unknown) => (runs ? describe : chainable(() => undefined)),
   });
-  const needed = hooksAndMocks.map((name) => [name, chainable(() => void addNeed(name))] as const);
+  const needed = hooksAndMocks.map((name) => [name, chainable(() => addNeed(name))] as const);
   const members = { ...Object.fromEntries(needed), describe, suite: describe };
   // node:test also has all of its functions as members of `test`.
   const test = chainable(() => undefined, members);
@@ -146,16 +176,19 @@ export function selectTest(path: string, tests: readonly DeclaredTest[]): Declar
     exact.length > 0 ? exact : tests.filter(({ name }) => wanted === undefined || wanted === name);
   const [test] = matches;
   if (test === undefined || matches.length > 1) {
-    if (tests.length === 0) throw new UsageError(`${file} declares no simTest.`);
+    if (tests.length === 0)
+      throw new UsageError(
+        `${file} declares no simTest. If it exports a scenario, do not name it like a test file.`,
+      );
     if (exact.length > 1)
       throw new UsageError(`${file} has ${exact.length} tests named "${wanted}": give each its own name.`);
     const choices = tests.map(({ fullName }) => `\n  ${shellQuote(`${file}#${fullName}`)}`).join('');
     const problem = test === undefined ? `has no simTest named "${wanted}"` : 'has several simTests';
     throw new UsageError(`${file} ${problem}. Name one of these:${choices}`);
   }
-  if (test.needs !== undefined)
+  if (test.needs !== undefined && test.options['file'] === undefined)
     throw new UsageError(
-      `${file} uses \`${test.needs}\`, which only its test runner can execute. Move the scenario to a file of its own.`,
+      `${file} uses \`${test.needs}\`, which only its test runner can execute. ${ownFileHint}`,
     );
   return test;
 }

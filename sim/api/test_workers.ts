@@ -17,7 +17,7 @@ import type { SwarmResult } from '../search/swarm.ts';
 import { CoreShare } from './core_share.ts';
 import { bundleTestFile, loadScenario } from './scenario_file.ts';
 import { ShrinkThreads } from './shrink_pool.ts';
-import { namesTestFile } from './test_file.ts';
+import { namesTestFile, ownFileHint } from './test_file.ts';
 import { PoolThread, type RunOutcome, type RunSettings, type ScenarioFile } from './worker_pool.ts';
 
 export interface TestWorkersOptions {
@@ -28,6 +28,8 @@ export interface TestWorkersOptions {
   readonly settings: RunSettings;
   /** The number of threads, including the test's own. Undefined chooses it from the cores and the work. */
   readonly jobs: number | undefined;
+  /** A known reason why a worker might load another scenario than the test runner has. */
+  readonly obstacle: string | undefined;
   /** Called once, with the reason, if the test must go on without workers. */
   readonly onUnusable: (reason: string) => void;
 }
@@ -47,10 +49,11 @@ const loadMs = 1500;
 const idleThreads: PoolThread[] = [];
 
 export class TestWorkers {
+  /** False once the test must go on without workers. */
+  isUsable = true;
   private readonly options: TestWorkersOptions;
   private readonly share = new CoreShare();
   private readonly started: Job[] = [];
-  private isUsable = true;
   private files: readonly ScenarioFile[] | undefined;
   private firstRunMs: number | undefined;
   /** A moving average, which soon forgets the slow first runs. */
@@ -107,9 +110,7 @@ export class TestWorkers {
   /** Stops using workers, because one had this result for a seed that passes in the test's thread. */
   giveUpAt({ seed, failures: [failure] }: SwarmResult): void {
     const how = failure === undefined ? 'runs differently' : `fails (${failure.message})`;
-    this.giveUp(
-      `seed ${seed} ${how} outside the test runner. Move the scenario to a file of its own, and name it in \`file\`.`,
-    );
+    this.giveUp(`seed ${seed} ${how} outside the test runner. ${ownFileHint}`);
   }
 
   /** Returns what runs the candidates of a search with up to `attempts` runs, once that is worthwhile. */
@@ -154,8 +155,9 @@ export class TestWorkers {
 
   /** Prepares the file that the workers load. Returns whether that succeeded. */
   private bundle(): boolean {
-    const { name, path } = this.options;
+    const { name, path, obstacle } = this.options;
     try {
+      if (obstacle !== undefined) throw new UsageError(obstacle);
       this.files ??= [
         { name, path, module: (namesTestFile(path) ? bundleTestFile : loadScenario)(path).module },
       ];

@@ -24,5 +24,9 @@ export const simTest: SimTest = simTestOf(
       for (let { suite } = task; suite !== undefined; suite = suite.suite) names.unshift(suite.name);
       return body(task.file.filepath, names.join(' > '));
     }),
-  (path) => vi.importActual(path),
+  {
+    importModule: (path) => vi.importActual(path),
+    // vitest has no public way to read its configuration in a test.
+    hasSetupFiles: () => Reflect.get(globalThis, '__vitest_worker__')?.config?.setupFiles?.length > 0,
+  },
 );

@@ -38,7 +38,7 @@ function interrupt({ threadId, number }: OverdueCall): Promise<string | null> {
     };
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
       // Only these threads run scenarios.
-      if (!/(?:swarm|shrink)_thread/.test(workerInfo.url)) return;
+      if (!workerInfo.url.includes('pool_thread')) return;
       open++;
       const message = JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: probe });
       session.post('NodeWorker.sendMessageToWorker', { sessionId, message });

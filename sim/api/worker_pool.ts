@@ -41,6 +41,8 @@ export interface SeedTask {
   readonly kind: 'seed';
   readonly settings: WorkerSettings;
   readonly run: SwarmRun;
+  /** Whether the caller runs the seed itself if no result arrives. */
+  readonly isOptional: boolean;
 }
 
 export interface CandidateTask {
@@ -92,9 +94,12 @@ export class PoolThread {
     return this.connection === null || Atomics.load(this.connection.completed, 0) === this.connection.posted;
   }
 
-  /** Executes a run after the earlier tasks. If that takes more than `limitMs` of wall time, the thread is lost. */
+  /**
+   * Executes a run after the earlier tasks. If that takes more than `limitMs` of wall time, the thread is lost.
+   * Without a limit not even the watchdog ends an endless loop, so the caller must not wait for the result.
+   */
   run(settings: WorkerSettings, run: SwarmRun, limitMs = Infinity): Promise<RunOutcome> {
-    const connection = this.post({ kind: 'seed', settings, run });
+    const connection = this.post({ kind: 'seed', settings, run, isOptional: limitMs === Infinity });
     const startMs = performance.now();
     const reason = msg('run/timed-out', 'the run exceeded {seconds} s of wall time', {
       seconds: limitMs / 1000,

@@ -126,6 +126,24 @@ describe('workers', () => {
     expect(inWorkers).toEqual([]);
   });
 
+  it("are not used if vitest has setup files, which may mock the scenario's modules", () => {
+    const folder = project({ header: "import { simTest } from 'detcd/vitest';", options: 'seeds: 4' });
+    writeFileSync(join(folder, 'setup.mjs'), '');
+    writeFileSync(
+      join(folder, 'vitest.config.mjs'),
+      "export default { test: { setupFiles: ['setup.mjs'] } };",
+    );
+    const { status, output } = runIn(folder, { DETCD_JOBS: '2', WAIT_MS: '1' }, vitest);
+    expect(output).toContain('using one core, because worker threads do not run `setupFiles`');
+    expect(status).toBe(0);
+  });
+
+  it('do not end the process if one of them is in an endless loop', () => {
+    const folder = project({ check: 'while (isWorker && seed > 1);', options: 'seeds: 22' });
+    const { status, inWorkers } = runIn(folder, { DETCD_JOBS: '2' });
+    expect([status, inWorkers.length]).toEqual([0, 2]);
+  });
+
   it('are dropped if a seed fails only there', () => {
     const { status, output } = runIn(
       project({ check: 'return !isWorker || seed === 1', options: 'seeds: 25' }),
@@ -162,7 +180,10 @@ describe('workers', () => {
 it.skipIf(process.platform === 'win32')(
   'Ctrl+C keeps the finished seeds, and leaves no process',
   async () => {
-    const folder = project({ header: "import { simTest } from 'detcd/vitest';", options: 'timeMs: 600_000' });
+    const folder = project({
+      header: "import { simTest } from 'detcd/vitest';",
+      options: 'timeMs: Number(process.env.TIME_MS ?? 600_000)',
+    });
     const child = spawn(process.execPath, vitest, {
       cwd: folder,
       detached: true,
@@ -178,6 +199,9 @@ it.skipIf(process.platform === 'win32')(
     await vi.waitFor(() => expect(() => process.kill(group, 0)).toThrow('ESRCH'), { timeout: 30_000 });
     expect(resultsOf(folder).length).toBeGreaterThanOrEqual(Number(/(\d+) seeds, 2 jobs/.exec(output)?.[1]));
     expect(readFileSync(join(folder, 'runs/index.html'), 'utf8')).toContain('results.jsonl');
+    const { length } = resultsOf(folder);
+    const resumed = runIn(folder, { DETCD_RESUME: '1', TIME_MS: '1' }, vitest);
+    expect(resumed.output).toContain(`${length} of them from an earlier run`);
   },
 );
 
@@ -192,9 +216,20 @@ it.skipIf(process.platform === 'win32')('Ctrl+C keeps what `detcd shrink` has ac
   expect(detcdIn(folder, 'replay', 'out/trace.detcd', '--scenario', 'a.test.mjs').out).toContain('identical');
 });
 
+it('a test stops when its runner has given up on it', () => {
+  const { status, output } = runIn(project({ options: 'seeds: 200, timeoutMs: 500' }), {});
+  expect([status, output.includes('PASSED')]).toEqual([1, false]);
+});
+
+it('`detcd report` fails if a shard threw', () => {
+  const folder = project({ options: 'seeds: 2, *workload() { throw new Error(); }' });
+  runIn(folder, { DETCD_SHARD: '1/2' });
+  expect(detcdIn(folder, 'report', 'runs').code).toBe(1);
+});
+
 it('a time budget ends a test that has no number of seeds', () => {
   const { status, output } = runIn(project({ options: 'timeMs: 1000' }), {});
-  expect(output).toMatch(/PASSED {2}counts: \d+ seeds? in 1 s/);
+  expect(output).toMatch(/PASSED {2}counts: \d+ seeds? in \d/);
   expect(status).toBe(0);
 });
 

@@ -1,14 +1,15 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as tick } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CoreShare } from '../../sim/api/core_share.ts';
 import { type SeedSearch, searchSeeds } from '../../sim/api/seed_search.ts';
-import { readResults } from '../../sim/api/swarm_results.ts';
+import { readResults, resultsFiles } from '../../sim/api/swarm_results.ts';
 import { TestProgress } from '../../sim/api/test_progress.ts';
+import { TestResults } from '../../sim/api/test_results.ts';
 import { jobsOfEnvironment, seedsOfTest } from '../../sim/api/test_seeds.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { resultsVersion } from '../../sim/search/swarm_results.ts';
@@ -48,7 +49,11 @@ async function search(
     fresh: range(30).values(),
     freshCount: 30,
     timeMs: Infinity,
+    resumed: new Map(),
     workers: {
+      get isUsable() {
+        return isTrusted;
+      },
       grow: () => undefined,
       giveUpAt: () => void (isTrusted = false),
       get hasRoom() {
@@ -110,6 +115,14 @@ describe('the search for a failing seed', () => {
     const [same, fails] = [{ ticks: 0, does: 'the same' } as const, { ticks: 0, does: 'fails' } as const];
     const { here, isTrusted } = await search([], 2, [same, same, same, fails]);
     expect([here.length, isTrusted]).toEqual([30, false]);
+  });
+
+  it('skips the seeds that have passed in an earlier run', async () => {
+    const resumed = new Map(
+      range(30).flatMap((seed) => (seed === '7' ? [] : [[seed, resultAt(seed, false)] as const])),
+    );
+    const { passes, here } = await search([], 0, [], { resumed });
+    expect([passes, here]).toEqual([range(30), ['7']]);
   });
 
   it('runs the saved seeds in its own thread, and one new seed even if there is no time', async () => {
@@ -174,44 +187,69 @@ it('running tests share the cores, and get back those of a test that has ended o
   expect(new CoreShare(1, folder).jobs()).toBe(1);
 });
 
-it('a test is silent at first, and then prints its progress and writes each result at once', () => {
-  const [directory, lines] = [temporaryFolder(), [] as unknown[]];
+it('a test is silent at first, and then prints its progress less and less often', () => {
+  const lines: unknown[] = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => lines.push(text) > 0);
-  const shard = { number: 1, count: 1 };
-  const session = {
-    kind: 'detcd swarm',
-    version: resultsVersion,
-    build: '1',
-    bugs: [],
-    sources: {},
-    goalRuns: 0,
-    jobs: 1,
-    shard,
-  } as const;
   let nowMs = 0;
-  const progress = new TestProgress(
-    {
-      name: 'test',
-      seeds: 20,
-      timeMs: Infinity,
-      keepsResults: false,
-      open: () => ({ directory, session }),
-      onProgress() {},
-    },
-    () => nowMs,
-  );
-  for (const seed of range(7)) {
+  const progress = new TestProgress({ name: 'test', seeds: 20, timeMs: Infinity }, () => nowMs);
+  for (let count = 1; count <= 11; count++) {
     nowMs += 1000;
-    progress.add(resultAt(seed, seed === '7'), 2);
-    if (seed === '2') expect([lines, readdirSync(directory)]).toEqual([[], []]);
+    progress.countSeeds(count, 2);
   }
   expect(lines).toEqual([
     'RUNS    test: 3 of 20 seeds, 2 jobs\n',
     'RUNS    test: 6 of 20 seeds, 2 jobs, about 14 s left\n',
-    'RUNS    test: seed 7 failed\n',
   ]);
-  const { results } = readResults(join(directory, 'results.jsonl'));
-  expect(results.map(({ seed }) => seed)).toEqual(range(7));
-  expect(JSON.stringify(results)).not.toContain('secret');
-  progress.close();
+});
+
+describe('the results of a test', () => {
+  function open(preferred: string, { crc32c = 'a', count = 1, resumes = false } = {}): TestResults {
+    const shard = { number: 1, count };
+    return new TestResults({
+      preferred,
+      owner: [],
+      scenario: 's',
+      source: () => ({ path: 'a.test.ts', crc32c }),
+      session: {
+        kind: 'detcd swarm',
+        version: resultsVersion,
+        build: '1',
+        bugs: [],
+        goalRuns: 0,
+        jobs: 1,
+        shard,
+      },
+      resumes,
+    });
+  }
+
+  function written(): string {
+    const directory = join(temporaryFolder(), 'test');
+    const results = open(directory);
+    results.add(resultAt('1', false));
+    expect(existsSync(directory)).toBe(false);
+    results.keep();
+    results.add(resultAt('2', true));
+    results.close();
+    return directory;
+  }
+
+  it("are written on request, under the test's name and without the values of a violation", () => {
+    const { results } = readResults(join(written(), 'results.jsonl'));
+    expect(results.map(({ scenario, seed }) => `${scenario} ${seed}`)).toEqual(['s-test 1', 's-test 2']);
+    expect(JSON.stringify(results)).not.toContain('secret');
+  });
+
+  it.each([
+    [{ resumes: true }, ['1']],
+    [{ resumes: true, crc32c: 'b' }, []],
+    [{ resumes: false }, []],
+    [{ resumes: true, count: 2 }, []],
+  ])('with %j, a later run keeps the seeds %j and no others', (options, seeds) => {
+    const directory = written();
+    const results = open(directory, options);
+    results.close();
+    const left = resultsFiles(directory).flatMap((path) => readResults(path).results);
+    expect([[...results.resumed.keys()], left.map(({ seed }) => seed)]).toEqual([seeds, seeds]);
+  });
 });

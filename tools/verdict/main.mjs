@@ -48,7 +48,7 @@ function parseOptions() {
   try {
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const count = (name, otherwise) => {
-      const given = values[name] ?? String(otherwise);
+      const given = String(values[name] ?? otherwise);
       if (!/^[1-9]\d*$/.test(given)) throw new Error(`--${name} ${given}: expected a whole number from 1.`);
       return Number(given);
     };

@@ -17,7 +17,10 @@ export const substitutesKey = 'detcd: test runner';
 /** The names of the hooks of vitest, Jest and node:test, and of the objects with which they create mocks. */
 export const hooksAndMocks: readonly string[] = [
   ...['before', 'after', 'around'].flatMap((when) => [when, `${when}All`, `${when}Each`]),
-  ...['vi', 'vitest', 'jest', 'mock'],
+  'vi',
+  'vitest',
+  'jest',
+  'mock',
 ];
 
 /** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
@@ -61,11 +64,13 @@ function substituteRunners(build: PluginBuild): void {
   });
   build.onResolve({ filter: /^file:/, namespace: runnerNamespace }, () => ({ external: true }));
   build.onLoad({ filter, namespace: runnerNamespace }, ({ path, pluginData: real }) => {
+    const runner = `globalThis[Symbol.for(${quoted(substitutesKey)})]`;
     // This way, vitest need not be installed where the tests are only loaded.
-    if (path === 'detcd/vitest') return { contents: "export { simTest, SimTestError } from 'detcd';" };
+    if (path === 'detcd/vitest')
+      return { contents: `export { simTest, SimTestError } from 'detcd'; ${runner}.useVitest();` };
     const names = ['describe', 'suite', 'it', 'test', ...hooksAndMocks].join(', ');
     const lines = [
-      `export const { ${names} } = globalThis[Symbol.for(${quoted(substitutesKey)})];`,
+      `export const { ${names} } = ${runner};`,
       'export default test;',
       ...(real === '' ? [] : [`export * from ${quoted(pathToFileURL(String(real)))};`]),
     ];

@@ -13,7 +13,7 @@ async function chargeNext() {
     .commit();
   if (!succeeded) return;
   await sleep(500); // the payment provider
-  console.log('charged', { invoice });
+  console.log('charged', { invoice }); // oxlint-disable-line no-console
 }
 
 for (;;) {
