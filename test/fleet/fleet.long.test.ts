@@ -240,6 +240,8 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
       'test/mutants/main.ts',
       'storage/wal',
       '--sample=4',
+      // One short run finds some of this sample's mutants, but not all.
+      '--seed=2',
       '--pack',
       join(folder, 'build'),
     ]);
