@@ -9,8 +9,8 @@ const folder = join(root, 'runs', 'example');
 const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
 );
-// Without its own configuration, vitest would use the repository's. It would also transform all of detcd, which is
-// not in node_modules here, and that slows down every run.
+// Without its own configuration, vitest would use the repository's. It would also transform all of detcd,
+// which is not in node_modules here, and that slows down every run.
 const files = [
   ...[...blocks].map(([, name, text]) => [name, text]),
   [

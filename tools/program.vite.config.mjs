@@ -95,9 +95,9 @@ const copiedAssets = {
 };
 
 /**
- * In Node 20, each object that `{ ...a, b }` creates gets a hidden class of its own. That takes ten times as long,
- * and deoptimizes every function that reads the object. V8 takes its ordinary path if something else is spread
- * first, so this plugin inserts `...null`, which adds nothing.
+ * In Node 20, each object that `{ ...a, b }` creates gets a hidden class of its own. That takes ten times as
+ * long, and deoptimizes every function that reads the object. V8 takes its ordinary path if something else is
+ * spread first, so this plugin inserts `...null`, which adds nothing.
  */
 const sharedHiddenClasses = {
   name: 'shared-hidden-classes',
@@ -118,8 +118,8 @@ const sharedHiddenClasses = {
 };
 
 /**
- * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and would
- * spend half of its startup on loading the rest.
+ * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and
+ * would spend half of its startup on loading the rest.
  */
 const programThread = {
   name: 'program-thread',

@@ -30,8 +30,8 @@ import { PoolThread, type ScenarioFile } from '../../sim/api/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 
 /**
- * After this long, a search gets all cores by default, because starting a thread takes about as long. From then on
- * it also writes each smaller run at once, so that Ctrl+C does not lose it.
+ * After this long, a search gets all cores by default, because starting a thread takes about as long. From
+ * then on it also writes each smaller run at once, so that Ctrl+C does not lose it.
  */
 const slowMs = 3000;
 

@@ -207,7 +207,8 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   // they are off by default. With --bug, coverage goals are not checked by default either, because an
   // injected bug can make a goal unreachable.
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
-  // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on booting.
+  // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on
+  // booting.
   const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;
   // A short run may end before it can reach a goal.
   const enoughRuns = goalRunsDefault * (hasShortRuns ? fullLengthEvery : 1);

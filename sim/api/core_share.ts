@@ -1,7 +1,8 @@
 /**
- * Divides the machine's cores between the `simTest`s that run at the same time. A test runner has workers of its
- * own, and knows nothing of the threads that a test starts. So each running test has an empty file in a shared
- * directory, and takes an equal share. When the other test files have finished, the last one gets all cores.
+ * Divides the machine's cores between the `simTest`s that run at the same time. A test runner has workers of
+ * its own, and knows nothing of the threads that a test starts. So each running test has an empty file in a
+ * shared directory, and takes an equal share. When the other test files have finished, the last one gets all
+ * cores.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir, totalmem } from 'node:os';

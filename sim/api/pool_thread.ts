@@ -1,4 +1,7 @@
-/** The entry point of a thread of worker_pool.ts. It executes each task that it receives, and posts the result. */
+/**
+ * The entry point of a thread of worker_pool.ts. It executes each task that it receives, and posts the
+ * result.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import type { CompleteScenario } from '../run/scenario.ts';

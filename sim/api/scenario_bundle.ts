@@ -23,8 +23,8 @@ const abandonedMs = 24 * 3_600_000;
 let folder: string | undefined;
 
 /**
- * Bundles a scenario's or a test's file, and returns the path of the result, which is deleted at exit. Throws UsageError
- * that names the file by `path`, as the user wrote it.
+ * Bundles a scenario's or a test's file, and returns the path of the result, which is deleted at exit. Throws
+ * UsageError that names the file by `path`, as the user wrote it.
  */
 export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
   const result = bundle({ file: absolute, target });

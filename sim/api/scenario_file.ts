@@ -48,8 +48,8 @@ const loaded = new Map<string, LoadedScenario>();
 
 /**
  * Loads a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively on
- * Node 22.18 and later, and is bundled with esbuild otherwise. `path` may also select a `simTest` (see test_file.ts).
- * Throws UsageError naming the file.
+ * Node 22.18 and later, and is bundled with esbuild otherwise. `path` may also select a `simTest` (see
+ * test_file.ts). Throws UsageError naming the file.
  */
 export function loadScenario(path: string): LoadedScenario {
   const absolute = resolve(path);

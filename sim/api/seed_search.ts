@@ -1,10 +1,10 @@
 /**
- * Finds the first seed of a test that does not pass, in the test's thread and in its workers. Seeds are handed out
- * in order, and the search ends only when every earlier seed has passed. So the result does not depend on the number
- * of workers or on their speed.
+ * Finds the first seed of a test that does not pass, in the test's thread and in its workers. Seeds are
+ * handed out in order, and the search ends only when every earlier seed has passed. So the result does not
+ * depend on the number of workers or on their speed.
  *
- * The test's thread never waits. Once no new seed is left, it runs the earliest one that has no result yet, so a
- * worker that hangs or dies cannot hold up the test.
+ * The test's thread never waits. Once no new seed is left, it runs the earliest one that has no result yet,
+ * so a worker that hangs or dies cannot hold up the test.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { SwarmResult } from '../search/swarm.ts';

@@ -1,6 +1,7 @@
 /**
- * Lets worker threads run the candidates that the shrinker is likely to try next. The shrinker's own thread runs
- * any candidate for which no result arrives in time, so a slow or dead thread changes nothing but the speed.
+ * Lets worker threads run the candidates that the shrinker is likely to try next. The shrinker's own thread
+ * runs any candidate for which no result arrives in time, so a slow or dead thread changes nothing but the
+ * speed.
  */
 import type { RunRequest } from '../run/run.ts';
 import type { CandidateResult, ParallelRunner, Search, ShrinkCase } from '../search/candidates.ts';
@@ -10,7 +11,8 @@ import type { CandidateTask, PoolThread, ScenarioFile } from './worker_pool.ts';
 interface Slot {
   readonly thread: PoolThread;
   /**
-   * A thread first repeats a failing run. That warms it up, and shows whether it has loaded the same scenario.
+   * A thread first repeats a failing run. That warms it up, and shows whether it has loaded the same
+   * scenario.
    */
   state: 'verifying' | 'verified' | 'rejected';
   /** The JSON of its last candidate, until the result is taken. */

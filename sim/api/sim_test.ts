@@ -58,14 +58,17 @@ export interface SimTestOptions extends RunOverrides {
   readonly timeMs?: number;
   /**
    * The number of threads that run seeds and shrink, including the test's own. DETCD_JOBS overrides any value
-   * but 1. By default, a test that takes more than a few seconds shares the cores with the other `simTest`s that
-   * are running. Each further thread evaluates the test file again, or `file` if that is given, and has its own
-   * copy of that file's variables. The result does not depend on the number.
+   * but 1. By default, a test that takes more than a few seconds shares the cores with the other `simTest`s
+   * that are running. Each further thread evaluates the test file again, or `file` if that is given, and has
+   * its own copy of that file's variables. The result does not depend on the number.
    */
   readonly jobs?: number;
   /** The first new seed (default 1). */
   readonly from?: number;
-  /** Whether each goal must be reached by some seed (default: true if `seeds` is at least 10, unless `timeMs` ends the test first). */
+  /**
+   * Whether each goal must be reached by some seed (default: true if `seeds` is at least 10, unless `timeMs`
+   * ends the test first).
+   */
   readonly goals?: boolean;
   /**
    * The file whose default export is the scenario, relative to the working directory or else to the test. The
@@ -74,7 +77,10 @@ export interface SimTestOptions extends RunOverrides {
    * is a modified copy. Jest cannot load the file again, so there it only adds the command.
    */
   readonly file?: string;
-  /** The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30 min with `crashPoints`). */
+  /**
+   * The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30
+   * min with `crashPoints`).
+   */
   readonly timeoutMs?: number;
   /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
   readonly shrinkAttempts?: number;
@@ -125,11 +131,12 @@ const goalSeedsMin = 10;
 
 /**
  * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
- * then new ones, on all free cores. The first seed that fails is added to that file and shrunk, and its report is
- * written to `runs/`, where `index.html` lists all tests. The test also fails if it is inconclusive: a property
- * read only empty data, a kind of operation never succeeded, or no fault was injected. A pass prints one line, and
- * a long test prints its progress. DETCD_SEED=N runs only that seed, and DETCD_SHARD=I/N part I of N of the seeds.
- * DETCD_RESUME=1 continues an interrupted test. Throws UsageError if an option or the scenario is invalid.
+ * then new ones, on all free cores. The first seed that fails is added to that file and shrunk, and its
+ * report is written to `runs/`, where `index.html` lists all tests. The test also fails if it is
+ * inconclusive: a property read only empty data, a kind of operation never succeeded, or no fault was
+ * injected. A pass prints one line, and a long test prints its progress. DETCD_SEED=N runs only that seed,
+ * and DETCD_SHARD=I/N part I of N of the seeds. DETCD_RESUME=1 continues an interrupted test. Throws
+ * UsageError if an option or the scenario is invalid.
  *
  * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
  * survives their crashes, which can hide a bug. Declare a program's state inside its function.
@@ -349,8 +356,9 @@ class RunningTest {
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
-    // Reproducing one seed must not replace the results of all.
-    this.results = process.env['DETCD_SEED'] === undefined ? this.createResults(jobs ?? 1) : undefined;
+    // Reproducing one seed must not replace the results of all, and `detcd report` cannot expect a failure.
+    const hasResults = process.env['DETCD_SEED'] === undefined && finds === undefined;
+    this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
     this.finishedCount = this.results?.resumed.size ?? 0;
     this.workers = new TestWorkers({
       name: this.scenario.name,
@@ -456,7 +464,9 @@ class RunningTest {
     if (progress.isLong) results?.keep();
     // A saved seed runs again even if the test resumes.
     if (results?.resumed.has(result.seed) !== true || !result.passed) {
-      results?.add({ ...result, endedMs: Math.round(progress.elapsedMs) });
+      // A report on several tests must not check the goals of one that has turned that off.
+      const missed = this.hasGoals ? result.missed : [];
+      results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
       this.finishedCount++;
     }
     if (!result.passed) return progress.isLong ? progress.print(`seed ${result.seed} failed`) : undefined;
@@ -543,7 +553,9 @@ class RunningTest {
     };
   }
 
-  /** Prints and returns the summary of a test in which no seed failed. Throws unless it has earned its pass. */
+  /**
+   * Prints and returns the summary of a test in which no seed failed. Throws unless it has earned its pass.
+   */
   private confirmPass(passes: readonly SwarmResult[]): string {
     const { name, options, searches } = this;
     const { number, count } = this.seeds.shard;

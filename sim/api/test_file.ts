@@ -1,6 +1,6 @@
 /**
- * Loads the `simTest`s of a test file without its test runner, for worker threads and for the CLI. The file is
- * bundled with substitutes for the runner's functions (bundler_scenario.ts), and evaluated:
+ * Loads the `simTest`s of a test file without its test runner, for worker threads and for the CLI. The file
+ * is bundled with substitutes for the runner's functions (bundler_scenario.ts), and evaluated:
  *
  *     describe, suite      evaluate their bodies
  *     simTest              records its name, options and scenario
@@ -163,8 +163,8 @@ function createSubstitutes(
 }
 
 /**
- * Returns the test that `path` selects, which may omit the name if the file has only one. Throws UsageError if it
- * selects none or several, or one that needs the test runner.
+ * Returns the test that `path` selects, which may omit the name if the file has only one. Throws UsageError
+ * if it selects none or several, or one that needs the test runner.
  */
 export function selectTest(path: string, tests: readonly DeclaredTest[]): DeclaredTest {
   const { file, test: wanted } = parseTestPath(path);

@@ -1,6 +1,6 @@
 /**
- * What a running `simTest` shows. It prints whole lines, because a test runner owns the terminal. A test that ends
- * within seconds prints nothing.
+ * What a running `simTest` shows. It prints whole lines, because a test runner owns the terminal. A test that
+ * ends within seconds prints nothing.
  */
 import { printError } from '../../core/serve/host/printing.ts';
 import { formatElapsed, grouped, plural } from './format.ts';
@@ -40,7 +40,8 @@ export class TestProgress {
   }
 
   /**
-   * If the last line was a while ago, prints and returns a text such as `34 of 200 seeds, 2 jobs, about 50 s left`.
+   * If the last line was a while ago, prints and returns a text such as `34 of 200 seeds, 2 jobs, about 50 s
+   * left`.
    */
   countSeeds(count: number, jobs: number): string | undefined {
     if (!this.isDue()) return undefined;

@@ -3,7 +3,8 @@
  * (test_file.ts). The test's own thread stays the authority:
  *
  * - A worker gets seeds only after it has repeated the test's first run with the same digest and verdict.
- * - Only a worker's passes count. The test's thread repeats a seed that failed there, or that killed the worker.
+ * - Only a worker's passes count. The test's thread repeats a seed that failed there, or that killed the
+ *   worker.
  * - If the two ever disagree, the test goes on without workers.
  *
  * A new thread is slow until V8 has optimized its code, so threads start only if enough work is left, and the
@@ -75,8 +76,8 @@ export class TestWorkers {
   }
 
   /**
-   * Starts the threads that are worth starting for the work that is left: `runs` more runs, in at most `timeMs`.
-   * `reference` is a pass in the test's thread.
+   * Starts the threads that are worth starting for the work that is left: `runs` more runs, in at most
+   * `timeMs`. `reference` is a pass in the test's thread.
    */
   grow(runs: number, timeMs: number, reference: SwarmResult): void {
     if (runs <= 0) return;

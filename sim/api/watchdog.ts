@@ -53,7 +53,9 @@ export function watchForLoops(file: string): void {
   Object.assign(global, { [hookName]: describeLoop });
 }
 
-/** Runs `work` out of the watchdog's sight, because a run that may never be needed must not end the process. */
+/**
+ * Runs `work` out of the watchdog's sight, because a run that may never be needed must not end the process.
+ */
 export function unwatched<Result>(work: () => Result): Result {
   const { state } = openCall;
   openCall.state = new Int32Array(state.length);

@@ -1,6 +1,7 @@
 /**
- * The worker threads that execute runs for swarms, tests and the shrinker. A thread is not tied to a scenario,
- * so it keeps V8's optimized code from one test, bug or phase to the next. It takes two kinds of task, in order:
+ * The worker threads that execute runs for swarms, tests and the shrinker. A thread is not tied to a
+ * scenario, so it keeps V8's optimized code from one test, bug or phase to the next. It takes two kinds of
+ * task, in order:
  *
  *     a seed        the result arrives as an event, for callers that can await it
  *     a candidate   the result is polled, because the shrinker is synchronous
@@ -95,8 +96,9 @@ export class PoolThread {
   }
 
   /**
-   * Executes a run after the earlier tasks. If that takes more than `limitMs` of wall time, the thread is lost.
-   * Without a limit not even the watchdog ends an endless loop, so the caller must not wait for the result.
+   * Executes a run after the earlier tasks. If that takes more than `limitMs` of wall time, the thread is
+   * lost. Without a limit not even the watchdog ends an endless loop, so the caller must not wait for the
+   * result.
    */
   run(settings: WorkerSettings, run: SwarmRun, limitMs = Infinity): Promise<RunOutcome> {
     const connection = this.post({ kind: 'seed', settings, run, isOptional: limitMs === Infinity });

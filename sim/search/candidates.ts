@@ -119,7 +119,9 @@ export interface SearchOptions {
   readonly attempts: number;
   /** Called after every run. */
   readonly onRun?: (search: Search) => void;
-  /** Called before each candidate, until it returns what runs candidates in parallel (default: nothing does). */
+  /**
+   * Called before each candidate, until it returns what runs candidates in parallel (default: nothing does).
+   */
   readonly parallel?: (search: Search) => ParallelRunner | undefined;
 }
 
@@ -132,8 +134,8 @@ export interface CandidateResult {
 }
 
 /**
- * Runs candidates ahead of the search, which still considers them one by one. So the result of a search does not
- * depend on the number of threads, or on which of them is faster.
+ * Runs candidates ahead of the search, which still considers them one by one. So the result of a search does
+ * not depend on the number of threads, or on which of them is faster.
  */
 export interface ParallelRunner {
   /** The most candidates that it can run at the same time. */
@@ -230,7 +232,9 @@ export class Search {
     }
   }
 
-  /** Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`. */
+  /**
+   * Returns a candidate's result. While this thread runs it, the other threads run those that are `ahead`.
+   */
   private run(candidate: ShrinkCase, ahead: readonly ShrinkCase[] = []): CandidateResult {
     const result = this.parallel?.take(candidate);
     if (result !== undefined) return result;

@@ -42,8 +42,9 @@ export interface SwarmRun {
 }
 
 /**
- * Most bugs show early in a run, but only in a few scenarios. Short runs reach those scenarios sooner, and try more
- * knobs and fault mixes for the same CPU time. Some bugs need a long run, so full runs still get most of the time.
+ * Most bugs show early in a run, but only in a few scenarios. Short runs reach those scenarios sooner, and
+ * try more knobs and fault mixes for the same CPU time. Some bugs need a long run, so full runs still get
+ * most of the time.
  */
 export const fullLengthEvery = 3;
 

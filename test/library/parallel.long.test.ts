@@ -1,7 +1,7 @@
 /** `simTest` with real worker threads, in real test runners. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -18,8 +18,8 @@ interface TestFile {
 }
 
 /**
- * Each run appends `THREAD SEED` to threads.log. The runner's thread stays slow until a worker has taken part, so
- * that the tests do not depend on how fast a thread starts.
+ * Each run appends `THREAD SEED` to threads.log. The runner's thread stays slow until a worker has taken
+ * part, so that the tests do not depend on how fast a thread starts.
  */
 const source = ({
   check = 'return true',
@@ -219,6 +219,19 @@ it.skipIf(process.platform === 'win32')('Ctrl+C keeps what `detcd shrink` has ac
 it('a test stops when its runner has given up on it', () => {
   const { status, output } = runIn(project({ options: 'seeds: 200, timeoutMs: 500' }), {});
   expect([status, output.includes('PASSED')]).toEqual([1, false]);
+});
+
+it('`detcd report` ignores the failures and the goals that the tests ignore', () => {
+  const folder = project({ options: 'seeds: 22, goals: false, sometimes: { never: () => false }' });
+  const base = "machines: { a: callback(() => ({})) }, nemesis: { faults: [] }, durationMs: 1000, seeds: 10";
+  appendFileSync(
+    join(folder, 'a.test.mjs'),
+    `simTest('known', { ${base}, check: () => false, finds: 'scenario/check' });
+simTest('goals', { ${base}, sometimes: { always: () => true } });`,
+  );
+  mkdirSync(join(folder, 'runs/a.test.mjs/known'), { recursive: true });
+  for (const shard of ['1/2', '2/2']) expect(runIn(folder, { DETCD_SHARD: shard }).status).toBe(0);
+  expect(detcdIn(folder, 'report', 'runs').code).toBe(0);
 });
 
 it('`detcd report` fails if a shard threw', () => {

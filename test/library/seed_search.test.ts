@@ -35,7 +35,9 @@ interface Behaviour {
   readonly does: 'the same' | 'dies' | 'hangs' | 'fails';
 }
 
-/** Searches 30 seeds with workers that have `room` for seeds, and that behave in turn as `behaviours` says. */
+/**
+ * Searches 30 seeds with workers that have `room` for seeds, and that behave in turn as `behaviours` says.
+ */
 async function search(
   bad: readonly number[],
   room: number,

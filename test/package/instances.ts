@@ -99,6 +99,8 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
+  'npm run bench -- verdict': 'takes hours, and test/bench/verdict.test.ts tests how it measures',
+  'npm run bench -- verdict --against REF': 'takes hours, like `npm run bench -- verdict`',
   'npm run engines': 'takes minutes, and tools/test_full.mjs runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'npm install --save-dev ./detcd-postgres-0.1.0.tgz': 'packed.engine.test.ts installs the packed engines',

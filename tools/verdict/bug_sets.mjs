@@ -1,5 +1,6 @@
-// The sets of bugs. `search(checkout, name, cpuSecondsMax)` looks for one bug in a new process, on one job, and
-// returns the CPU seconds to its first failure, or null if it misses the bug. Startup counts, because users wait for it.
+// The sets of bugs. `search(checkout, name, cpuSecondsMax)` looks for one bug in a new process, on one job,
+// and returns the CPU seconds to its first failure, or null if it misses the bug. Startup counts, because
+// users wait for it.
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

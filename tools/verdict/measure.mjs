@@ -1,5 +1,5 @@
-// Runs the commands of a checkout and measures them. The benchmark uses nothing but commands, so that it can also
-// measure an earlier commit.
+// Runs the commands of a checkout and measures them. The benchmark uses nothing but commands, so that it can
+// also measure an earlier commit.
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,8 +20,9 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 export const newPath = () => join(scratch, String(++folderCount));
 
 /**
- * Runs `node ARGS` in `cwd`. It kills the process once that has used `cpuSecondsMax`, or once `isDone()` is true.
- * The result has the exit `code` (null if it was killed), `cpuSeconds`, `wallSeconds`, `peakMegabytes` and `output`.
+ * Runs `node ARGS` in `cwd`. It kills the process once that has used `cpuSecondsMax`, or once `isDone()` is
+ * true. The result has the exit `code` (null if it was killed), `cpuSeconds`, `wallSeconds`, `peakMegabytes`
+ * and `output`.
  */
 export function measure(cwd, args, { cpuSecondsMax = Infinity, isDone = () => false, env = {} } = {}) {
   const startMs = performance.now();

@@ -1,5 +1,5 @@
-// Measures a Node process from the inside, for `measure`, which preloads this file. A thread writes the process's
-// CPU time and peak memory to descriptor 3, even while the main thread is busy.
+// Measures a Node process from the inside, for `measure`, which preloads this file. A thread writes the
+// process's CPU time and peak memory to descriptor 3, even while the main thread is busy.
 import { writeSync } from 'node:fs';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 

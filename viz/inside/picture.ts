@@ -6,8 +6,9 @@
  *     page cache         WAL records              database pages
  *     disk               WAL records              B+tree
  *
- * Each step is rendered from scratch as HTML. An item's `data-key` identifies it across steps, and its `data-from`
- * names the item that it was made from. `MemberPicture.show` animates items from there to their new place.
+ * Each step is rendered from scratch as HTML. An item's `data-key` identifies it across steps, and its
+ * `data-from` names the item that it was made from. `MemberPicture.show` animates items from there to their
+ * new place.
  */
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type {

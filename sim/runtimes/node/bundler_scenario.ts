@@ -53,7 +53,10 @@ export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
   };
 }
 
-/** Replaces the functions that declare tests. vitest's other exports, such as `expect`, work without the runner. */
+/**
+ * Replaces the functions that declare tests. vitest's other exports, such as `expect`, work without the
+ * runner.
+ */
 function substituteRunners(build: PluginBuild): void {
   const filter = /^(?:vitest|detcd\/vitest|node:test|@jest\/globals)$/;
   build.onResolve({ filter }, async ({ path, resolveDir, pluginData }) => {

@@ -1,4 +1,5 @@
-// The worker of docs/tutorials/test-your-service.md with its bug fixed: it claims an invoice before it charges it.
+// The worker of docs/tutorials/test-your-service.md with its bug fixed: it claims an invoice before it
+// charges it.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 

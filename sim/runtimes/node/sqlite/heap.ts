@@ -1,4 +1,7 @@
-/** Access to the linear memory of a process's SQLite. Views are created again each time, because the memory can grow. */
+/**
+ * Access to the linear memory of a process's SQLite. Views are created again each time, because the memory
+ * can grow.
+ */
 
 /** A WebAssembly.Memory. */
 export interface LinearMemory {
