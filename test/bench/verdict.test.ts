@@ -18,5 +18,8 @@ it.each([
   [['speed'], 'there is no part "speed"'],
   [['--against', 'no-such-commit'], '--against no-such-commit: expected a commit'],
 ])('the verdict benchmark refuses %j', (args, problem) => {
-  expect(node('tools/verdict/main.mjs', ...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(problem) });
+  expect(node('tools/verdict/main.mjs', ...args)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining(problem),
+  });
 });

@@ -1,7 +1,16 @@
 /** `simTest` with real worker threads, in real test runners. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -223,7 +232,7 @@ it('a test stops when its runner has given up on it', () => {
 
 it('`detcd report` ignores the failures and the goals that the tests ignore', () => {
   const folder = project({ options: 'seeds: 22, goals: false, sometimes: { never: () => false }' });
-  const base = "machines: { a: callback(() => ({})) }, nemesis: { faults: [] }, durationMs: 1000, seeds: 10";
+  const base = 'machines: { a: callback(() => ({})) }, nemesis: { faults: [] }, durationMs: 1000, seeds: 10';
   appendFileSync(
     join(folder, 'a.test.mjs'),
     `simTest('known', { ${base}, check: () => false, finds: 'scenario/check' });
