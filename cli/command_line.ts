@@ -78,7 +78,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'fleet',
     summary: 'run seeds continuously on many machines, coordinated through Postgres',
-    load: async () => (await import('./commands/fleet.ts')).defineFleet,
+    load: async () => (await import('./commands/fleet.ts')).loadFleet(),
   },
   {
     name: 'bugs',

@@ -5,6 +5,7 @@ import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './etcd/index.ts';
+import { leaderFailover } from './leader_failover.ts';
 import { comparingLessons } from './models/failover.ts';
 import { modelScenarios } from './models/index.ts';
 import { leaderRemovesItself } from './upstream/leader_removes_itself.ts';
@@ -19,10 +20,11 @@ export { catalogue };
 export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...modelScenarios];
 
 /**
- * Scenarios that can be run by name but that `detcd list` does not show: lessons, recorded fault schedules,
- * an empty cluster, and the scenarios that reproduce injected bugs.
+ * Scenarios that can be run by name but that `detcd list` does not show: that of `npm start`, lessons,
+ * recorded fault schedules, an empty cluster, and the scenarios that reproduce injected bugs.
  */
 export const unlisted: readonly CompleteScenario[] = [
+  leaderFailover,
   ...lessonScenarios,
   ...storageScenarios,
   ...challengeScenarios,

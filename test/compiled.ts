@@ -13,14 +13,14 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 function resolveId(name: string, importer = root): string | null {
   if (!name.startsWith('.') || !name.endsWith('.ts')) return null;
   const path = relative(root, resolve(importer, '..', name)).replaceAll(sep, '/');
-  return /^(?:core|sim|scenarios|cli)\//.test(path)
+  return /^(?:core|sim|scenarios|cli|fleet)\//.test(path)
     ? resolve(root, 'dist', path.replace(/\.ts$/, '.js'))
     : null;
 }
 
 export function withCompiled(config: ViteUserConfig): ViteUserConfig {
   if (process.env['DETCD_COMPILED'] !== '1') return config;
-  const external = [/\/dist\/(?:core|sim|scenarios|cli)\//];
+  const external = [/\/dist\/(?:core|sim|scenarios|cli|fleet)\//];
   return {
     ...config,
     plugins: [{ name: 'compiled', enforce: 'pre', resolveId }],

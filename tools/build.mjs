@@ -1,7 +1,6 @@
-// `npm run build`: compiles and bundles the parts of the product that changed. It does not compile the tests.
-import { bundle, compile, install, product, requireNode } from './setup.mjs';
+// `npm run build [-- TARGET...]`: builds the targets of build_targets.mjs whose sources have changed. By
+// default it builds everything that the packages contain.
+import { build } from './build_targets.mjs';
 
-requireNode();
-install();
-compile(product);
-bundle();
+const given = process.argv.slice(2);
+await build(...(given.length > 0 ? given : ['package', 'fleet']));

@@ -1,18 +1,20 @@
-// `npm run example`: builds detcd and runs the first test of docs/tutorials/test-your-service.md. The files
-// go to runs/example, where the user can edit and rerun them.
+// `npm run example [-- DIRECTORY]`: builds detcd and runs the first test of docs/tutorials/test-your-service.md.
+// The files go to runs/example by default, where the user can edit and rerun them.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative, resolve } from 'node:path';
+import { build } from './build_targets.mjs';
 import { root, run } from './setup.mjs';
 
-await import('./build.mjs');
-const folder = join(root, 'runs', 'example');
+await build('quick-program');
+const folder = resolve(root, process.argv[2] ?? 'runs/example');
+// Each file keeps the comment with its name, so that its line numbers are those of the tutorial.
 const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
-  /```ts\n\/\/ (\S+)\n([^]*?)```/g,
+  /```ts\n(\/\/ (\S+)\n[^]*?)```/g,
 );
 // Without its own configuration, vitest would use the repository's. It would also transform all of detcd,
 // which is not in node_modules here, and that slows down every run.
 const files = [
-  ...[...blocks].map(([, name, text]) => [name, text]),
+  ...[...blocks].map(([, text, name]) => [name, text]),
   [
     'vitest.config.js',
     'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };\n',
@@ -22,6 +24,6 @@ mkdirSync(folder, { recursive: true });
 for (const [name, text] of files)
   if (!existsSync(join(folder, name))) writeFileSync(join(folder, name), text);
 process.stdout.write(
-  'This program has a bug, so its test is expected to fail. To edit or rerun it: cd runs/example\n',
+  `This program has a bug, so its test is expected to fail. To edit or rerun it: cd ${relative(root, folder)}\n`,
 );
 run(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], { cwd: folder });

@@ -1,11 +1,9 @@
 // `npm run hunt [-- IDS] [-- --seeds N]`: searches for the injectable bugs with random seeds, and records the
 // results for `detcd bugs` and docs/reference/known-bugs.md.
-import { bin, bundle, compile, install, product, requireNode, root, run, shell } from './setup.mjs';
+import { build } from './build_targets.mjs';
+import { bin, root, run, shell } from './setup.mjs';
 
-requireNode();
-install();
-compile(product);
-bundle();
+await build('program');
 const record = `${root}/scenarios/bugs/hunted.ts`;
 const given = process.argv.slice(2);
 const seeds = given.includes('--seeds') ? [] : ['--seeds', '2000'];

@@ -1,9 +1,11 @@
 // Bundles the CLI, its worker threads and the library into a few files. They load in a third of the time, and
-// run faster because V8 optimizes constants within a module but not imported ones. `--mode bench` bundles the
-// benchmark in the same way.
+// run faster because V8 optimizes constants within a module but not imported ones.
+//
+// `--mode quick` leaves out what a run does not need: source maps, licences and the precomputed scenario list.
+// `--mode bench` bundles the benchmark in the same way as the CLI.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { build, defineConfig, Visitor } from 'vite';
+import { build, defineConfig } from 'vite';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => `${root}${path}`;
@@ -19,6 +21,7 @@ const program = {
   checkers: at('sim/api/checkers.ts'),
   vitest: at('sim/api/vitest.ts'),
   library: at('sim/api/library.ts'),
+  internal: at('cli/internal.ts'),
 };
 
 /**
@@ -35,8 +38,8 @@ const listedScenarios = {
 };
 
 /**
- * Dependencies that are bundled instead of installed. Every user needs them, for `ctl` and for the endpoints
- * of simulated members. Installed they take 13 MB, and bundled about 1 MB.
+ * Dependencies that are bundled instead of installed. Their packages take about 100 MB, mostly for files that
+ * detcd never loads, and their bundled code takes about 2 MB.
  */
 const bundled = [
   '@grpc/grpc-js',
@@ -57,7 +60,35 @@ const bundled = [
   /^@protobufjs\//,
   'lodash.camelcase',
   'long',
+  'hpack',
+  // These packages generate the certificates of `serve --auto-tls`.
+  'selfsigned',
+  /^@peculiar\//,
+  '@noble/hashes',
+  'asn1js',
+  'bytestreamjs',
+  'pkijs',
+  'pvtsutils',
+  'pvutils',
+  'reflect-metadata',
+  'tslib',
+  'tsyringe',
 ];
+
+/** hpack calls `new Buffer()`. Node warns about that in any file outside node_modules, such as a clone's bundle. */
+const hpackBuffers = {
+  name: 'hpack-buffers',
+  transform: {
+    filter: { id: /node_modules[\\/]hpack[\\/]/, code: 'new Buffer(' },
+    handler: (code) => ({
+      code: `${code.replaceAll('new Buffer(', 'toBuffer(')}
+function toBuffer(value, encoding) {
+  return typeof value === 'number' ? Buffer.alloc(value) : Buffer.from(value, encoding);
+}`,
+      map: null,
+    }),
+  },
+};
 
 /**
  * The bundled CommonJS packages `require` Node's modules through rolldown's runtime chunk. Browsers load that
@@ -98,94 +129,97 @@ const copiedAssets = {
  * In Node 20, each object that `{ ...a, b }` creates gets a hidden class of its own. That takes ten times as
  * long, and deoptimizes every function that reads the object. V8 takes its ordinary path if something else is
  * spread first, so this plugin inserts `...null`, which adds nothing.
+ *
+ * Parsing the code would double the time of the build. The pattern relies on the bundler's output format
+ * instead, in which an object with several properties has one on each line, indented with tabs.
+ * test/tools/bundle.test.ts checks the result with a parser.
  */
 const sharedHiddenClasses = {
   name: 'shared-hidden-classes',
-  transform(code, id) {
-    if (!id.endsWith('.ts') || !code.includes('...')) return null;
-    const offsets = [];
-    new Visitor({
-      ObjectExpression({ properties: [first, second] }) {
-        if (first?.type === 'SpreadElement' && second !== undefined) offsets.push(first.start);
-      },
-    }).visit(this.parse(code));
-    const parts = [0, ...offsets.sort((a, b) => a - b)].map((from, index) =>
-      code.slice(from, offsets[index]),
-    );
-    // No line moves, so the source map stays usable.
-    return { code: parts.join('...null, '), map: null };
-  },
+  // No line moves, so the source map stays usable.
+  renderChunk: (code) => ({ code: code.replaceAll(/\{(?=\n\t+\.\.\.)/g, '{ ...null,'), map: null }),
 };
+
+/**
+ * Returns the configuration for one bundle. `input` maps the names of its files to their entry points, and
+ * `chunks` is the directory for the code that they share.
+ */
+function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, plugins = [], mode }) {
+  return {
+    root,
+    publicDir: false,
+    plugins: [sharedHiddenClasses, hpackBuffers, requireOnlyInNode, ...plugins],
+    ssr: { noExternal: bundled },
+    build: {
+      ssr: true,
+      outDir: at(outDir),
+      // Two bundles share the directory. tools/build_targets.mjs empties it.
+      emptyOutDir: false,
+      target: 'node20',
+      minify: false,
+      sourcemap: mode !== 'quick',
+      license: mode !== 'quick' && input === program && { fileName: 'LICENSES.md' },
+      rolldownOptions: {
+        // Tree shaking can drop a call whose result is unused, even if the call is there to throw. Turning it
+        // off costs half a kilobyte, and guarantees that the bundle behaves like the sources.
+        treeshake: false,
+        input,
+        checks: { pluginTimings: false },
+        output: {
+          entryFileNames: '[name].js',
+          chunkFileNames: `${chunks}/[name].js`,
+          // V8 would scan the comments at every start.
+          comments: { legal: true, annotation: false, jsdoc: false },
+          // Keeps the source names in stack traces.
+          minifyInternalExports: false,
+          minify: false,
+          // A stack trace needs only positions. The sources would triple the size of the maps.
+          sourcemapExcludeSources: true,
+          // Keep the sources' paths under dist/program, because detcd uses that prefix to tell its own stack
+          // frames from a user's.
+          sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
+          codeSplitting: { groups },
+        },
+      },
+    },
+  };
+}
+
+const groups = [
+  // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
+  { name: 'version', test: /\/core\/version/, priority: 2 },
+  { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
+  { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
+  { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
+  // `minShareCount` keeps code that only a few commands need out of the shared chunk.
+  {
+    name: 'simulator',
+    test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
+    priority: 1,
+    minShareCount: 7,
+  },
+];
 
 /**
  * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and
  * would spend half of its startup on loading the rest.
  */
-const programThread = {
+const programThread = (mode) => ({
   name: 'program-thread',
-  closeBundle: () => build({ configFile: fileURLToPath(import.meta.url), mode: 'thread', logLevel: 'warn' }),
-};
-
-const inputs = {
-  bench: { main: at('test/bench/main.ts') },
-  thread: { program_thread: at('sim/api/program_thread.ts') },
-};
-
-export default defineConfig(({ mode }) => ({
-  root,
-  publicDir: false,
-  plugins: [
-    sharedHiddenClasses,
-    listedScenarios,
-    requireOnlyInNode,
-    mode !== 'thread' && copiedAssets,
-    !(mode in inputs) && programThread,
-  ],
-  ssr: { noExternal: bundled },
-  build: {
-    ssr: true,
-    license: mode !== 'thread' && { fileName: 'LICENSES.md' },
-    outDir: at(mode === 'bench' ? 'dist/bench' : 'dist/program'),
-    emptyOutDir: mode !== 'thread',
-    target: 'node20',
-    minify: false,
-    sourcemap: true,
-    rolldownOptions: {
-      // Tree shaking can drop a call whose result is unused, even if the call is there to throw. Turning it
-      // off costs half a kilobyte, and guarantees that the bundle behaves like the sources.
-      treeshake: false,
-      input: inputs[mode] ?? program,
-      output: {
-        entryFileNames: '[name].js',
-        chunkFileNames: `${mode === 'thread' ? 'program_thread' : 'parts'}/[name].js`,
-        // The source maps have the comments, and V8 would scan them at every start.
-        comments: { legal: true, annotation: false, jsdoc: false },
-        // Keeps the source names in stack traces.
-        minifyInternalExports: false,
-        minify: false,
-        // The source maps embed the sources. Keep their paths under dist/program, because detcd uses that
-        // prefix to tell its own stack frames from a user's.
-        sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
-        codeSplitting: {
-          groups:
-            mode === 'thread'
-              ? []
-              : [
-                  // Separate chunks, so that `detcd --help` and `detcd list` do not load the simulator.
-                  { name: 'version', test: /\/core\/version/, priority: 2 },
-                  { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
-                  { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
-                  { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
-                  // `minShareCount` keeps code that only a few commands need out of the shared chunk.
-                  {
-                    name: 'simulator',
-                    test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
-                    priority: 1,
-                    minShareCount: 7,
-                  },
-                ],
-        },
-      },
-    },
+  async closeBundle() {
+    const input = { program_thread: at('sim/api/program_thread.ts') };
+    const config = configOf({ input, chunks: 'program_thread', groups: [], mode });
+    await build({ ...config, configFile: false, logLevel: 'warn' });
   },
-}));
+});
+
+export default defineConfig(({ mode }) =>
+  mode === 'bench'
+    ? configOf({ input: { main: at('test/bench/main.ts') }, outDir: 'dist/bench', groups, mode })
+    : configOf({
+        input: program,
+        groups,
+        plugins: [copiedAssets, programThread(mode), mode !== 'quick' && listedScenarios],
+        mode,
+      }),
+);

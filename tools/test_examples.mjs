@@ -1,9 +1,10 @@
 // `npm run test:examples [-- OPTIONS]`: builds detcd, installs the dependencies of the examples and runs
 // their tests.
 import { join } from 'node:path';
+import { build } from './build_targets.mjs';
 import { install, root, run } from './setup.mjs';
 
-await import('./build.mjs');
+await build('program', 'report');
 const cwd = join(root, 'examples');
 install(cwd);
 run(process.execPath, [join(cwd, 'node_modules/vitest/vitest.mjs'), 'run', ...process.argv.slice(2)], {

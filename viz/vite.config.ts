@@ -1,6 +1,6 @@
 /**
- * Builds the viewer. Besides index.html, it writes standalone.html, which has its script and styles inlined
- * and a placeholder for a trace.
+ * Builds the viewer: index.html and its assets. `--mode standalone` instead builds standalone.html, which has
+ * its script and styles inlined, a placeholder for a trace, and no simulator.
  *
  * standalone.html contains `tracePlaceholder` exactly once. `detcd run` replaces it with the base64 of a
  * trace file, gzipped or not. The result opens from file:// without network requests. Base64 has no '$' or
@@ -10,66 +10,57 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import MessageFormat from '@messageformat/core';
 import compileModule from '@messageformat/core/compile-module.js';
-import { build, defineConfig, type Plugin } from 'vite';
+import { defineConfig, type Plugin, type UserConfig } from 'vite';
 
 type Texts = Record<string, string>;
 
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
 
-/** A Vite plugin that adds standalone.html to the build. `root` is the viewer's source directory. */
-function standalonePage(root: string): Plugin {
+/** A Vite plugin that replaces the files of the build with standalone.html, which contains them all. */
+function standalonePage(): Plugin {
   return {
     name: 'detcd-standalone-page',
-    async generateBundle() {
-      const source = await wholePage(root);
-      check(source);
-      this.emitFile({ type: 'asset', fileName: 'standalone.html', source });
+    // Vite's own plugins must have finished the page and its script.
+    generateBundle: {
+      order: 'post',
+      handler(_, bundle) {
+        const html = bundle[page];
+        if (html?.type !== 'asset') throw new Error(`standalone page: the build has no ${page}`);
+        let text = String(html.source);
+        for (const [name, file] of Object.entries(bundle)) {
+          if (file.type === 'chunk' && file.isEntry) text = inlineScript(text, name, file.code);
+          else if (file.type === 'asset' && name.endsWith('.css'))
+            text = inlineStyle(text, name, String(file.source));
+          delete bundle[name];
+        }
+        const place = `<script type="application/octet-stream" id="detcd-trace">${tracePlaceholder}</script>`;
+        const source = text.replace('</body>', () => `${place}\n  </body>`);
+        check(source);
+        this.emitFile({ type: 'asset', fileName: 'standalone.html', source });
+      },
     },
   };
 }
 
 /**
- * Builds the viewer a second time, as a single HTML file. Lazily loaded modules and the web worker that loads
- * traces are inlined.
+ * A Vite plugin that inlines the web worker that loads traces, and leaves out the simulator's. A single file
+ * could not fetch that worker, and bundling it would take most of the build's time.
  */
-async function wholePage(root: string): Promise<string> {
-  const built = await build({
-    root,
-    base: './',
-    configFile: false,
-    logLevel: 'warn',
-    plugins: [workerInside(), catalogues()],
-    worker: { format: 'es', rolldownOptions: { output: { codeSplitting: false } } },
-    build: {
-      write: false,
-      target: 'es2023',
-      modulePreload: false,
-      rolldownOptions: { output: { codeSplitting: false }, checks: { pluginTimings: false } },
-    },
-  });
-  if (Array.isArray(built) || !('output' in built))
-    throw new Error('standalone page: expected Vite to return a single build result');
-  const html = built.output.find(({ fileName }) => fileName === page);
-  if (html?.type !== 'asset') throw new Error(`standalone page: the build has no ${page}`);
-  let text = String(html.source);
-  for (const file of built.output) {
-    if (file.type === 'chunk' && file.isEntry) text = inlineScript(text, file.fileName, file.code);
-    else if (file.type === 'asset' && file.fileName.endsWith('.css'))
-      text = inlineStyle(text, file.fileName, String(file.source));
-  }
-  const place = `<script type="application/octet-stream" id="detcd-trace">${tracePlaceholder}</script>`;
-  return text.replace('</body>', () => `${place}\n  </body>`);
-}
-
-function workerInside(): Plugin {
+function standaloneWorkers(): Plugin {
+  const absent = '\0no-simulator';
   return {
-    name: 'detcd-worker-inside',
+    name: 'detcd-standalone-workers',
     enforce: 'pre',
-    resolveId(source, importer) {
-      if (!source.endsWith('/load_worker_class.ts') || importer === undefined) return null;
-      return this.resolve(source.replace('_class', '_inside'), importer);
+    resolveId: {
+      filter: { id: /\/load_worker_class\.ts$|\/run_worker\.ts\?worker/ },
+      handler(source, importer) {
+        return source.includes('?worker')
+          ? absent
+          : this.resolve(source.replace('_class', '_inside'), importer);
+      },
     },
+    load: { filter: { id: /no-simulator$/ }, handler: () => 'export default undefined;' },
   };
 }
 
@@ -147,29 +138,37 @@ function check(html: string): void {
     throw new Error('standalone page: it still references an external file');
 }
 
-const sources = fileURLToPath(new URL('.', import.meta.url));
+const common = { root: fileURLToPath(new URL('.', import.meta.url)), base: './' };
 
-export default defineConfig({
-  root: sources,
-  base: './',
-  plugins: [standalonePage(sources), catalogues()],
+// Both builds write to one directory, so neither may empty it. tools/build_targets.mjs removes their old files.
+const output = { outDir: '../dist/viz', emptyOutDir: false, target: 'es2023' };
+
+const standalone: UserConfig = {
+  ...common,
+  plugins: [standaloneWorkers(), catalogues(), standalonePage()],
+  worker: { format: 'es', rolldownOptions: { output: { codeSplitting: false } } },
+  build: {
+    ...output,
+    modulePreload: false,
+    rolldownOptions: { checks: { pluginTimings: false }, output: { codeSplitting: false } },
+  },
+};
+
+const viewer: UserConfig = {
+  ...common,
+  plugins: [catalogues()],
   worker: { format: 'es' },
   build: {
-    outDir: '../dist/viz',
-    emptyOutDir: true,
-    target: 'es2023',
+    ...output,
     modulePreload: { polyfill: false },
-    sourcemap: true,
     license: { fileName: 'LICENSES.md' },
-    // Disable the slow plugin warning: the standalone plugin runs a whole nested build.
     rolldownOptions: {
+      // Vite bundles a web worker inside a plugin, which would be reported as slow.
       checks: { pluginTimings: false },
       // Put all code needed at startup in one chunk, to save requests and compress better.
-      output: {
-        codeSplitting: {
-          groups: [{ name: 'first', tags: ['$initial'] }],
-        },
-      },
+      output: { codeSplitting: { groups: [{ name: 'first', tags: ['$initial'] }] } },
     },
   },
-});
+};
+
+export default defineConfig(({ mode }) => (mode === 'standalone' ? standalone : viewer));

@@ -1,6 +1,6 @@
 /**
  * `detcd run`, and the steps shared by all commands that run a scenario once: run it with a progress line,
- * write the files, and print the verdict.
+ * print the verdict, and write the files.
  */
 import { writeFileSync } from 'node:fs';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
@@ -69,15 +69,22 @@ interface RunLabels {
   readonly json: object;
 }
 
-/** Runs the scenario, writes its trace and report, and prints the verdict. Returns the exit code. */
+/** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file: executed, wallMs } = execute(request, !json);
   const file = explained(request, withEarnedVerdict(explainModuleState(request, executed)));
   const { scenario, seed, options, verdict } = file.info;
+  const reproduce = reproduceCommand(file.info, labels);
+  // The verdict comes first, because writing the files can be slow, or can fail.
+  if (!json) {
+    const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
+    const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];
+    const footer = formatFooter(reproduce, null);
+    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
+  }
   const written = saveRun(file, flags, [...labels.folder, scenario, seed, ...options.bugs], labels.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
-  const reproduce = reproduceCommand(file.info, labels);
   if (json)
     printJson({
       ...labels.json,
@@ -87,12 +94,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
       files: written,
       reproduce,
     });
-  else {
-    const speed = Math.round(file.info.summary.virtualNs / 1e6 / wallMs);
-    const rows = [formatRow('took', `${grouped(Math.round(wallMs))} ms, ${grouped(speed)} times real time`)];
-    const footer = formatFooter(reproduce, written);
-    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
-  }
+  else for (const line of formatFooter(null, written)) print(line);
   return runExitCode(verdict);
 }
 

@@ -19,7 +19,7 @@ import { exitCodes, failureReason } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { traceAt } from '../../sim/api/run_files.ts';
 import { loadScenario } from '../../sim/api/scenario_file.ts';
-import { readViewerFile, headersOf } from '../shared/viewer_files.ts';
+import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 import { bundle } from '../../sim/runtimes/node/bundler.ts';
 
 /** Defines `detcd view`. */
@@ -60,6 +60,8 @@ async function view(
         .then((body) => response.writeHead(body === null ? 404 : 200, headersOf(requestPath)).end(body));
     },
   );
+  // In a clone, build the viewer before printing its address.
+  viewerFolder();
   const server = createServer(handler);
   const address = host === true ? '0.0.0.0' : (host ?? '127.0.0.1');
   await once(server.listen(port, address), 'listening').catch((error: NodeJS.ErrnoException) => {

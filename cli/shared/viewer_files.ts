@@ -3,17 +3,21 @@ import { readFile } from 'node:fs/promises';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { buildIfMissing, packageRoot } from '../../core/serve/config/package_root.ts';
 
-export const viewerFolder = fileURLToPath(new URL('dist/viz', packageRoot));
+/** Returns the directory of the viewer's files. In a clone, the first call builds them. */
+export function viewerFolder(): string {
+  buildIfMissing('viewer');
+  return fileURLToPath(new URL('dist/viz', packageRoot));
+}
 
 const docsPaths = /^\/(?:(?:docs|examples)(?:\/|$)|(?:README|CHANGELOG|CONTRIBUTING)\.md$)/;
 
 /** Reads one of the viewer's files, or a page of the docs. Returns null if `path` is neither. */
 export async function readViewerFile(path: string): Promise<Buffer | null> {
   if (docsPaths.test(path)) return (await import('./docs_pages.ts')).readDocsFile(path);
-  return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
-    ? readFile(join(viewerFolder, path)).catch(() => null)
+  return /^\/(?:assets\/)?[\w-]+\.\w+$/.test(path)
+    ? readFile(join(viewerFolder(), path)).catch(() => null)
     : null;
 }
 

@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'no
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { buildIfMissing, packageRoot } from '../../core/serve/config/package_root.ts';
 import { type ScheduledFault } from '../faults/schedule.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
 import { firstDifference } from '../trace/trace.ts';
@@ -98,6 +98,7 @@ const tracePlaceholder = '__DETCD_TRACE__';
 
 /** Returns the standalone viewer with a gzipped trace embedded, or null if the viewer has not been built. */
 export function reportPage(trace: Uint8Array): string | null {
+  buildIfMissing('report');
   if (!existsSync(standalonePage)) return null;
   const page = readFileSync(standalonePage, 'utf8');
   const parts = page.split(tracePlaceholder);

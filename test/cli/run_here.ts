@@ -5,7 +5,7 @@ import { env } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
 import { commands, runLoaded } from '../../cli/command_line.ts';
-import { root } from '../tidy/sources.ts';
+import { packageUnderTest } from '../tidy/sources.ts';
 
 export interface CliResult {
   readonly code: number | null;
@@ -14,7 +14,7 @@ export interface CliResult {
 }
 
 /** The `detcd` executable. It runs the bundled build. */
-export const bin = join(root, 'bin', 'detcd.mjs');
+export const bin = join(packageUnderTest, 'bin', 'detcd.mjs');
 
 /** Runs the bundled CLI in a child process. */
 export function detcdIn(folder: string, ...args: string[]): CliResult {

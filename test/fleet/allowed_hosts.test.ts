@@ -4,8 +4,8 @@ import { get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Database } from '../../cli/fleet/database.ts';
-import { serveReport } from '../../cli/fleet/report.ts';
+import type { Database } from '../../fleet/database.ts';
+import { serveReport } from '../../fleet/report.ts';
 import { bin } from '../cli/run_here.ts';
 
 async function request(url: string, host: string) {

@@ -6,10 +6,10 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { print } from '../../cli/shared/command.ts';
-import type { UnpackedBuild } from '../../cli/fleet/builds.ts';
-import { Database } from '../../cli/fleet/database.ts';
-import { submit } from '../../cli/fleet/queue.ts';
-import { FleetWorker } from '../../cli/fleet/worker.ts';
+import type { UnpackedBuild } from '../../fleet/builds.ts';
+import { Database } from '../../fleet/database.ts';
+import { submit } from '../../fleet/queue.ts';
+import { FleetWorker } from '../../fleet/worker.ts';
 import { startPostgres } from './postgres.ts';
 
 const [workers, measuredMs] = [Number(process.argv[2] ?? 1000), 20_000];

@@ -1,10 +1,10 @@
 /** Closes failures in a local database. The builds are stubs that fail at the given seeds. */
 import { expect, it, onTestFinished } from 'vitest';
-import type { UnpackedBuild } from '../../cli/fleet/builds.ts';
-import { Database } from '../../cli/fleet/database.ts';
-import { submit } from '../../cli/fleet/queue.ts';
-import { failureLines, failuresOf } from '../../cli/fleet/report.ts';
-import { FleetWorker } from '../../cli/fleet/worker.ts';
+import type { UnpackedBuild } from '../../fleet/builds.ts';
+import { Database } from '../../fleet/database.ts';
+import { submit } from '../../fleet/queue.ts';
+import { failureLines, failuresOf } from '../../fleet/report.ts';
+import { FleetWorker } from '../../fleet/worker.ts';
 import { project } from '../runtimes/node/project.ts';
 import { failing, result } from '../search/swarm/results.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seedsToClose } from '../../cli/fleet/closing.ts';
+import { seedsToClose } from '../../fleet/closing.ts';
 
 it('a failure that is still there is closed with a probability of at most 1 % at its measured rate', () => {
   for (const total of [1, 8, 150, 10_000, 5_000_000_000])

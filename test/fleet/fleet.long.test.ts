@@ -11,20 +11,12 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Database } from '../../cli/fleet/database.ts';
-import {
-  type Batch,
-  type Campaign,
-  finish,
-  type Job,
-  seedRangeOf,
-  submit,
-  take,
-} from '../../cli/fleet/queue.ts';
-import { reportOf } from '../../cli/fleet/report.ts';
+import { Database } from '../../fleet/database.ts';
+import { type Batch, type Campaign, finish, type Job, seedRangeOf, submit, take } from '../../fleet/queue.ts';
+import { reportOf } from '../../fleet/report.ts';
 import { readResults } from '../../sim/api/swarm_results.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { detcdIn } from '../cli/run_here.ts';
+import { bin, detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 import { hasPostgres, password, startPostgres } from './postgres.ts';
@@ -34,7 +26,7 @@ vi.setConfig({ testTimeout: 300_000 });
 /** Starts a fleet command in its own process group, so that killing it simulates a machine failure. */
 function started(cwd: string, ...args: string[]) {
   const env = { ...process.env, DETCD_LEASE_SECONDS: '4', TMPDIR: cwd };
-  const child = spawn(process.execPath, [join(root, 'bin/detcd.mjs'), 'fleet', ...args], {
+  const child = spawn(process.execPath, [bin, 'fleet', ...args], {
     cwd,
     env,
     detached: true,

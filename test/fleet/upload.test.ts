@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { create } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
-import { BuildWorkspace } from '../../cli/fleet/builds.ts';
+import { BuildWorkspace } from '../../fleet/builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { write } from '../package/installed.ts';
 import { project } from '../runtimes/node/project.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { sh, tarball, typeScriptProject, write } from './installed.ts';
+import { fleetTarball, sh, tarball, typeScriptProject, write } from './installed.ts';
 
 it.for([
   ['newest', 'pg@latest pg-boss@latest @electric-sql/pglite@latest vitest@latest'],
@@ -28,7 +28,7 @@ it.for([
   const install = 'npm install --save-dev --no-audit --no-fund --ignore-scripts';
   await run(`${install} ${packages} ./bundler`);
   const versions = readVersions();
-  await run(`${install} --strict-peer-deps ${tarball()}`);
+  await run(`${install} --strict-peer-deps ${tarball()} ${fleetTarball()}`);
   expect(readVersions()).toEqual(versions);
 
   await run('npx detcd run scenario.ts');

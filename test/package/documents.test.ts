@@ -17,7 +17,6 @@
  * is run: in a block, in a test tier or in instances.ts. That file also lists the commands that are not run,
  * with reasons.
  */
-import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -28,8 +27,9 @@ import { hasPostgres } from '../fleet/postgres.ts';
 import { hasOracle } from '../oracle.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { root } from '../tidy/sources.ts';
+import { copyClone } from '../tools/fresh_clone.ts';
 import { instances, notRunHere, scripts, waitingScript } from './instances.ts';
-import { equipped, Job, sh, tarball, write } from './installed.ts';
+import { equipped, fleetTarball, Job, sh, tarball, write } from './installed.ts';
 
 interface Command {
   readonly line: string;
@@ -49,7 +49,7 @@ const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf
 const documents = [...inClone, ...inDocs.filter((path) => path.endsWith('.md'))];
 
 const tierCommands = [
-  ...(read('.ci/run').match(/(?<=^step .*)npm .*/gm) ?? []).map((line) => line.replace(' --silent', '')),
+  ...(read('.ci/run').match(/(?<=^ *step .*)npm .*/gm) ?? []).map((line) => line.replace(' --silent', '')),
   ...(read('tools/test_full.mjs').match(/npm run (?:test:|fuzz|bench)[^'`\n]*/g) ?? []),
 ];
 
@@ -171,7 +171,7 @@ function folderFor(path: string): string {
     // A document that runs `npm install` gets its own empty project.
     if (read(path).includes('\nnpm install')) {
       write(folder, { 'package.json': '{}' });
-      cpSync(tarball(), join(folder, basename(tarball())));
+      for (const file of [tarball(), fleetTarball()]) cpSync(file, join(folder, basename(file)));
     } else if (read(path).includes(' node_modules/detcd/')) {
       // The document's commands refer to `node_modules/detcd/` in the project's root. This folder is one
       // level below the root, so link `node_modules` into it.
@@ -180,18 +180,20 @@ function folderFor(path: string): string {
     return folder;
   }
   const clone = join(equipped(), '..', 'clone');
-  const listed = ['ls-files', '--cached', '--others', '--exclude-standard'];
-  if (!existsSync(clone))
-    for (const file of execFileSync('git', listed, { cwd: root, encoding: 'utf8' }).trim().split('\n'))
-      // git also lists a deleted file until its deletion is staged.
-      if (existsSync(join(root, file))) cpSync(join(root, file), join(clone, file));
+  if (!existsSync(clone)) copyClone(clone);
   return clone;
 }
 
+/** Whether the optional tools that a document's blocks need are installed. */
+function canFollow(path: string): boolean {
+  const blocks = blocksOf(path);
+  const needsGo = blocks.some(({ language, text }) => language === 'go' || text.includes(' --etcd '));
+  return (
+    (!needsGo || hasGo) && (!blocks.some(({ language }) => language === 'sql') || canUseEngine('postgres'))
+  );
+}
+
 async function runDocument(path: string): Promise<void> {
-  const needsGo = blocksOf(path).some(({ language, text }) => language === 'go' || text.includes(' --etcd '));
-  if (needsGo && !hasGo) return;
-  if (blocksOf(path).some(({ language }) => language === 'sql') && !canUseEngine('postgres')) return;
   const folder = folderFor(path);
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
@@ -288,12 +290,6 @@ it('every inline command is run, or is listed with a reason', () => {
   expect(documents).toEqual(expect.arrayContaining(Object.keys(instances)));
 });
 
-it('the test that README.md shows is the one that `npm run example` runs', () => {
-  expect(read('docs/tutorials/test-your-service.md')).toContain(
-    blocksOf('README.md').find(({ language }) => language === 'ts')?.text,
-  );
-});
-
 it('docs/how-to/extend.md shows the files of examples/service', () => {
   for (const name of ['server.ts', 'service.ts', 'logins.ts'])
     expect(read('docs/how-to/extend.md')).toContain(`// ${name}\n${read(`examples/service/${name}`)}`);
@@ -315,10 +311,10 @@ const inTurn = [inClone, toFollow.filter(serves)];
 
 for (const group of inTurn)
   it.concurrent(group.join(', '), { timeout: 600_000 }, async () => {
-    for (const path of group) await runDocument(path);
+    for (const path of group.filter(canFollow)) await runDocument(path);
   });
-it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) =>
-  runDocument(path),
+it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path, { skip }) =>
+  canFollow(path) ? runDocument(path) : skip('needs Go or the Postgres engine'),
 );
 
 const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the scripts run');

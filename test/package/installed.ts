@@ -1,5 +1,5 @@
 /**
- * Installs the tarball into two empty projects, one alone and one with the packages that the docs use, and
+ * Installs the tarball into two empty projects, one alone and one with the fleet and the packages that the docs use, and
  * runs shell commands in them.
  */
 import { execFileSync, spawn } from 'node:child_process';
@@ -12,6 +12,7 @@ import { root } from '../tidy/sources.ts';
 
 const home = (): string => process.env['DETCD_INSTALLED'] ?? '';
 export const tarball = (): string => join(home(), `detcd-${version}.tgz`);
+export const fleetTarball = (): string => join(home(), `detcd-fleet-${version}.tgz`);
 export const alone = (): string => join(home(), 'alone');
 export const equipped = (): string => join(home(), 'equipped');
 
@@ -31,11 +32,10 @@ export function setup(): () => void {
   process.env['DETCD_INSTALLED'] = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-package-')));
   const npm = (cwd: string, words: string): unknown =>
     execFileSync('npm', [...words.split(' '), '--loglevel=error'], { cwd, env: userEnvironment() });
-  npm(root, 'run build');
-  npm(root, `pack --pack-destination ${home()}`);
+  npm(root, `pack --workspaces --include-workspace-root --pack-destination ${home()}`);
   for (const [folder, more] of [
     [alone(), ''],
-    [equipped(), ` ${extraPackages}`],
+    [equipped(), ` ${fleetTarball()} ${extraPackages}`],
   ] as const) {
     write(folder, { 'package.json': '{ "type": "module" }' });
     npm(folder, `install --no-audit --no-fund --ignore-scripts ${tarball()}${more}`);

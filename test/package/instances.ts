@@ -95,7 +95,6 @@ const realBugCommands = Object.entries({
 
 /** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
-  'npm run build && npm pack': 'installed.ts builds the tarball this way',
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'npm run bench -- bugs': 'takes long, and test/long/bug_benchmark.test.ts runs its cases',
@@ -110,6 +109,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run node-suite': 'tools/test_full.mjs runs it',
   'npm run site': 'site.test.ts runs it',
   'npm pack': 'installed.ts runs it',
+  'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm run fuzz -- large': 'the fuzz tier runs every target',
   'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install etcd3 vitest@4': 'installed.ts installs these, with others',
@@ -118,6 +118,6 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'node --cpu-prof dist/bench/main.js sim': 'takes minutes, like `npm run bench -- sim`',
   'node --trace-migration': 'only names a flag of Node',
   'npm audit': "needs the registry's advisories, so the release workflow runs it",
-  'docker compose -f deploy/compose.yaml up -d': 'needs Docker',
+  'docker compose -f fleet/deploy/compose.yaml up -d': 'needs Docker',
   'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
 };

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { bytesBelow } from '../bench/sizes.ts';
 import { alone, equipped, Job, sh, typeScriptProject, write } from './installed.ts';
 
 const installed = (path: string): string => readFileSync(join(alone(), 'node_modules/detcd', path), 'utf8');
@@ -21,9 +22,35 @@ describe('installed alone', () => {
     expect(files.filter((file) => file.endsWith('.node'))).toEqual([]);
   });
 
-  it('has types for each entry point that compile under strict and nodenext without @types/node', async () => {
+  it("brings none of the fleet's packages, and says how to install the fleet", async () => {
+    const { packages } = JSON.parse(readFileSync(join(alone(), 'package-lock.json'), 'utf8'));
+    const names = Object.keys(packages).map((path) => path.replace(/.*node_modules\//, ''));
+    expect(names).toContain('zod');
+    expect(names.filter((name) => /^(?:pg|@electric-sql|@detcd|tar$|hpack|selfsigned)/.test(name))).toEqual(
+      [],
+    );
+    const advice = expect.stringMatching(/@detcd\/fleet[^]*npm install/);
+    expect(await sh('npx detcd fleet work --jobs 2', alone())).toEqual({ code: 2, output: advice });
+    expect(await sh('npx detcd fleet --help', alone())).toEqual({ code: 0, output: advice });
+  });
+
+  it('rejects a fleet of another version', async () => {
+    const project = join(alone(), 'other-fleet');
+    write(project, { 'node_modules/@detcd/fleet/package.json': '{ "version": "0.0.1" }' });
+    expect(await sh('node ../node_modules/.bin/detcd fleet status', project)).toEqual({
+      code: 2,
+      output: expect.stringMatching(/needs version .* but .*other-fleet.* has 0\.0\.1/),
+    });
+  });
+
+  // The limit leaves room for the growth of dependencies. It catches a heavy new one, or sources in the maps.
+  it('takes less than 70 MB with its dependencies', () => {
+    expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(70e6);
+  });
+
+  it('has types for each public entry point that compile under strict and nodenext without @types/node', async () => {
     const paths = Object.keys(JSON.parse(installed('package.json')).exports).filter(
-      (path) => !path.endsWith('.json'),
+      (path) => !path.endsWith('.json') && path !== './internal',
     );
     const imports = paths.map((path, at) => `export * as e${at} from 'detcd${path.slice(1)}';`);
     write(alone(), { 'all.ts': imports.join('\n') });
@@ -45,8 +72,6 @@ describe('installed alone', () => {
     write(alone(), { 'throws.mjs': `import { run } from 'detcd'; run('no-such-scenario');` });
     const { output } = await sh('node --enable-source-maps throws.mjs', alone());
     expect(output).toMatch(/at run \(.*library\.ts:\d+/);
-    const script = /assets\/[\w-]+\.js/.exec(installed('dist/viz/index.html'))?.[0];
-    expect(JSON.parse(installed(`dist/viz/${script}.map`)).sourcesContent).not.toEqual([]);
   });
 
   it('runs a program beside etcd', async () => {

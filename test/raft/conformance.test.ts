@@ -1,18 +1,13 @@
 import { existsSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
-import { env } from 'node:process';
-import { fileURLToPath } from 'node:url';
+import { relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { hasOracle } from '../oracle.ts';
+import { conformanceData } from '../conformance_data.ts';
 import { filesBelow, playFile } from './conformance.ts';
 
-/** Transcripts from etcd's raft library, read from DETCD_CONFORMANCE or from ../shared/conformance. */
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
-const folder = join(env['DETCD_CONFORMANCE'] ?? join(root, '../shared/conformance'), 'raft');
+const { directory: folder, isAvailable } = conformanceData('raft');
 const isPresent = existsSync(folder);
-const hasTranscripts = hasOracle(`raft transcripts in ${folder}`, isPresent, 'set DETCD_CONFORMANCE');
 
-describe.runIf(hasTranscripts)(`transcripts of etcd's raft (${basename(folder)})`, () => {
+describe.runIf(isAvailable)("transcripts of etcd's raft", () => {
   it('are present', () => {
     expect(isPresent, `no such folder: ${folder}`).toBe(true);
   });

@@ -7,12 +7,13 @@ import { root, sources } from './sources.ts';
 /**
  * Matches a repository path in a document. NAME and leader_naps are placeholders for the reader's own files.
  */
-const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|viz|test|tools|docs)\/[\w/.-]*\w)/g;
+const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|fleet|viz|test|tools|docs)\/[\w/.-]*\w)/g;
 
 describe('repository hygiene', () => {
-  it('core/version.ts matches package.json', () => {
-    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
-    expect(version).toBe(manifest.version);
+  it("core/version.ts and the fleet's manifest match package.json", () => {
+    const read = (path: string): unknown => JSON.parse(readFileSync(join(root, path), 'utf8'));
+    expect(read('package.json')).toMatchObject({ version });
+    expect(read('fleet/package.json')).toMatchObject({ version, peerDependencies: { detcd: version } });
   });
 
   it('there are no unfinished markers, focused tests or suppressed type errors', () => {
@@ -56,7 +57,10 @@ describe('repository hygiene', () => {
 
   it('the sources and the lock file contain no machine path or registry host', () => {
     const lock = readFileSync(join(root, 'package-lock.json'), 'utf8');
-    expect(lock).not.toMatch(/"resolved":/);
+    expect(lock.match(/(?<="resolved": ").*(?=")/g), 'only the links within the workspace').toEqual([
+      'fleet',
+      '',
+    ]);
     const found = sources(/\.(ts|mjs)$/).filter(
       (source) =>
         source.path !== 'test/tidy/hygiene.test.ts' &&

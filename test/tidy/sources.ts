@@ -4,6 +4,12 @@ import { fileURLToPath } from 'node:url';
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
+/**
+ * The detcd package whose command the tests run, and which their temporary projects import. test/package sets
+ * the variable to an installed copy.
+ */
+export const packageUnderTest = process.env['DETCD_UNDER_TEST'] ?? root;
+
 export interface Source {
   /** Path from the root, with '/'. */
   readonly path: string;
@@ -12,7 +18,7 @@ export interface Source {
   readonly code: string;
 }
 
-const directories = ['core', 'sim', 'scenarios', 'cli', 'viz', 'test', 'tools', 'bin'];
+const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools', 'bin'];
 
 function walk(directory: string): string[] {
   return readdirSync(directory)

@@ -1,6 +1,7 @@
-import { dirname } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { importsOf, type Source, sources } from './sources.ts';
+import { importsOf, root, type Source, sources } from './sources.ts';
 
 const all = sources();
 const isUnder = (source: Source, ...prefixes: string[]): boolean =>
@@ -47,7 +48,7 @@ const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search'
  * The layers above core/, lowest first. sim/api/ is above scenarios/, because it can run built-in scenarios
  * by name.
  */
-const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/'];
+const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/', 'fleet/'];
 
 function hasPrefix(path: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => path.startsWith(prefix));
@@ -122,6 +123,13 @@ describe('layering', () => {
     expect(lines(wrong)).toBe('');
   });
 
+  it('the fleet imports detcd only through cli/internal.ts, and only packages that it depends on', () => {
+    const { dependencies } = JSON.parse(readFileSync(join(root, 'fleet/package.json'), 'utf8'));
+    const targets = all.filter((source) => isUnder(source, 'fleet/')).flatMap(importsOf);
+    const outside = targets.filter((target) => !/^(?:fleet\/|node:)/.test(target));
+    expect(new Set(outside)).toEqual(new Set(['cli/internal.ts', ...Object.keys(dependencies)]));
+  });
+
   it('no checker imports the injected bugs', () => {
     const wrong = all.filter(
       (source) =>
@@ -167,7 +175,7 @@ describe('printing', () => {
   it('goes through core/serve/host/printing.ts, which escapes control characters in untrusted text', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        /^(core|sim|scenarios|cli)\//.test(path) &&
+        /^(core|sim|scenarios|cli|fleet)\//.test(path) &&
         path !== 'core/serve/host/printing.ts' &&
         /\bstd(?:out|err)\.write\(|\bconsole\.\w+\(/.test(code),
     );
@@ -177,7 +185,7 @@ describe('printing', () => {
   it('and untrusted files are opened only by sim/api/opened_file.ts', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        /^(?:cli\/(?!ctl)|sim\/api\/)/.test(path) &&
+        /^(?:cli\/(?!ctl)|fleet\/|sim\/api\/)/.test(path) &&
         !readsOwnFiles.has(path) &&
         /\b(?:readFileSync|gunzipSync)\(/.test(code),
     );
@@ -187,9 +195,10 @@ describe('printing', () => {
 
 /**
  * The modules that may read files without the checks for untrusted input. They read only trusted files: the
- * built viewer, the user's own scenario code, and its saved seeds.
+ * built viewer, the fleet's manifest, the user's own scenario code, and its saved seeds.
  */
 const readsOwnFiles = new Set([
+  'cli/commands/fleet.ts',
   'sim/api/opened_file.ts',
   'sim/api/run_files.ts',
   'sim/api/scenario_file.ts',
@@ -198,7 +207,9 @@ const readsOwnFiles = new Set([
 ]);
 
 describe('import cycles', () => {
-  const product = all.filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'));
+  const product = all.filter((source) =>
+    isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'fleet/', 'viz/'),
+  );
   const paths = new Set(product.map((source) => source.path));
   const fileImports = new Map(
     product.map((source) => [source.path, importsOf(source).filter((target) => paths.has(target))]),
@@ -257,7 +268,7 @@ describe('bundling', () => {
 
   it('no pure call is used only for its exception, because a bundler may drop it', () => {
     const wrong = all
-      .filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'))
+      .filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'fleet/', 'viz/'))
       .flatMap(({ path, code }) =>
         [...code.matchAll(pure)]
           .filter(({ index }) => isStatement(code, index))

@@ -25,6 +25,33 @@ it('`npm test` has tests in every test directory that mirrors the product', () =
   expect([...directories(tests)].filter((directory) => !quick.has(directory))).toEqual([]);
 });
 
+describe.skipIf(process.platform !== 'linux')('.ci/run without the conformance data', () => {
+  /** Runs the gate with a fake `npm`, and a fake `bash` for its installation step. */
+  function gate(DETCD_CONFORMANCE: string) {
+    const fakes = mkdtempSync(join(tmpdir(), 'detcd-tiers-'));
+    onTestFinished(() => rmSync(fakes, { recursive: true }));
+    // The real `tail` would wait up to a second for each step.
+    for (const name of ['npm', 'bash', 'tail'])
+      writeFileSync(join(fakes, name), '#!/bin/sh\n', { mode: 0o755 });
+    const env = { PATH: `${fakes}:${process.env['PATH']}`, DETCD_CONFORMANCE };
+    return spawnSync('/bin/bash', ['.ci/run'], { cwd: root, env, encoding: 'utf8' });
+  }
+
+  it('fails, and says what to set', () => {
+    const { status, stdout } = gate('no-such-directory');
+    expect([status, stdout]).toEqual([
+      1,
+      expect.stringMatching(/DETCD_CONFORMANCE[^]*\n0 passed, 1 failed\n$/),
+    ]);
+  });
+
+  it('reports those tests as skipped if it is told to', () => {
+    const { status, stdout } = gate('none');
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/SKIPPED: .*\n\d\d passed, 0 failed\n$/)]);
+    expect(stdout).not.toContain('raft conformance');
+  });
+});
+
 describe.skipIf(process.platform === 'win32')('npm run test:full', () => {
   /**
    * Runs the script behind `npm run test:full` with a fake `npm`, which prints its seed and fails only for

@@ -4,6 +4,7 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { build } from '../build_targets.mjs';
 import { fail, install, root, run, shell } from '../setup.mjs';
 
 const { base } = parseArgs({ options: { base: { type: 'string', default: '/' } } }).values;
@@ -84,7 +85,7 @@ function sidebar(reference) {
   return [...groups, { text: 'Types', items: reference }];
 }
 
-await import('../build.mjs');
+await build('package');
 install(here);
 rmSync(pages, { recursive: true, force: true });
 copyDocuments();

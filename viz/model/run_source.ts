@@ -130,9 +130,9 @@ export async function fetchTrace(url: string): Promise<Uint8Array> {
 
 type WorkerClass = new () => Worker;
 
-// Import the simulator worker. In a build without that worker, the glob matches nothing. The standalone
-// viewer must never fetch the worker's file, because it has to work offline.
-const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
+// Import the simulator worker. The standalone viewer has to work offline, so its build replaces the worker with
+// undefined.
+const workers = import.meta.glob<WorkerClass | undefined>('../worker/run_worker.ts', {
   query: '?worker',
   import: 'default',
   eager: true,

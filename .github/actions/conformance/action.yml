@@ -2,8 +2,8 @@ name: conformance data
 description: Downloads the third-party test data, which is not committed, and sets DETCD_CONFORMANCE.
 inputs:
   url:
-    description: A .tar.gz with raft/ and linearizability/ at its top level.
-    required: true
+    description: A .tar.gz with raft/ and linearizability/ at its top level. If it is empty, as in a new fork, the conformance tests are skipped.
+    required: false
 runs:
   using: composite
   steps:
@@ -12,8 +12,9 @@ runs:
         URL: ${{ inputs.url }}
       run: |
         if [ -z "$URL" ]; then
-          echo "::error::Set the repository variable DETCD_CONFORMANCE_URL (see CONTRIBUTING.md)."
-          exit 1
+          echo "::warning title=Conformance tests skipped::The repository variable DETCD_CONFORMANCE_URL is not set (see CONTRIBUTING.md)."
+          echo "DETCD_CONFORMANCE=none" >> "$GITHUB_ENV"
+          exit 0
         fi
         mkdir "$RUNNER_TEMP/conformance"
         curl --fail --silent --show-error --location "$URL" | tar -xz -C "$RUNNER_TEMP/conformance"

@@ -1,4 +1,8 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 
@@ -16,16 +20,42 @@ function findPackageRoot(folder: URL): URL {
 }
 
 /**
+ * In a clone of detcd's repository, builds a target of tools/build_targets.mjs unless it is built already. This
+ * lets `npm start` print its verdict before it builds the viewer. The build reports its progress and its errors
+ * on stderr. An installed package is complete and has no build script, so there this does nothing.
+ */
+export function buildIfMissing(target: 'report' | 'viewer' | 'fleet'): void {
+  const script = fileURLToPath(new URL('tools/build.mjs', packageRoot));
+  if (existsSync(script) && !existsSync(new URL(`dist/stamps/${target}`, packageRoot)))
+    spawnSync(thread.execPath, [script, target], { stdio: ['ignore', 2, 2] });
+}
+
+/**
+ * Returns the path of a file in one of detcd's optional packages, such as `@detcd/postgres/engine.json`. The
+ * package may be installed in the current project or next to detcd. Returns undefined if it is in neither place.
+ */
+export function resolveOptional(specifier: string): string | undefined {
+  for (const from of [join(thread.cwd(), 'package.json'), import.meta.url]) {
+    try {
+      return createRequire(from).resolve(specifier);
+    } catch {
+      // It is not installed there.
+    }
+  }
+  return undefined;
+}
+
+/**
  * Starts one of this package's worker threads from its built bundle, because Node cannot run the sources in a
  * worker. Workers don't inherit the compile cache (see bin/detcd.mjs), so its path is passed in the
  * environment.
  */
 export function startThread(
-  thread: 'pool' | 'hash' | 'watchdog' | 'program',
+  name: 'pool' | 'hash' | 'watchdog' | 'program',
   options: WorkerOptions = {},
 ): Worker {
   const cache = fileURLToPath(new URL('dist/compile_cache', packageRoot));
-  return new Worker(new URL(`dist/program/${thread}_thread.js`, packageRoot), {
+  return new Worker(new URL(`dist/program/${name}_thread.js`, packageRoot), {
     ...options,
     env: { NODE_COMPILE_CACHE: cache, ...process.env },
   });

@@ -4,10 +4,10 @@
  * engines` (tools/engines) last built into the user's cache. The package wins.
  */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import thread from 'node:process';
+import { resolveOptional } from '../../../core/serve/config/package_root.ts';
 import { version } from '../../../core/version.ts';
 import { UsageError } from '../../base/input.ts';
 
@@ -41,13 +41,8 @@ export function enginesCacheDirectory(): string {
 }
 
 function findManifest(name: EngineName): string | undefined {
-  for (const from of [join(thread.cwd(), 'package.json'), import.meta.url]) {
-    try {
-      return createRequire(from).resolve(`@detcd/${name}/engine.json`);
-    } catch {
-      // It is not installed there.
-    }
-  }
+  const installed = resolveOptional(`@detcd/${name}/engine.json`);
+  if (installed !== undefined) return installed;
   const built = join(enginesCacheDirectory(), name, 'engine.json');
   // The real path stays valid if another build replaces the link during a run.
   return existsSync(built) ? realpathSync(built) : undefined;

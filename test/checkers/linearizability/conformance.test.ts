@@ -1,26 +1,15 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { readJepsenLog, readJepsenMaps, registersOf, textsOf } from '../../../sim/checkers/history/jepsen.ts';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
 import { isOpen, partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../sim/checkers/linearizability/texts.ts';
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { hasOracle } from '../../oracle.ts';
+import { conformanceData } from '../../conformance_data.ts';
 
-/**
- * Checks recorded histories whose verdicts are known. The tests are skipped if the files are missing, unless
- * DETCD_REQUIRE_ORACLES=1 makes that a failure.
- */
-const repository = fileURLToPath(new URL('../../..', import.meta.url.replace('/dist/test/', '/test/')));
-const root = resolve(
-  repository,
-  process.env['DETCD_CONFORMANCE'] ?? '../shared/conformance',
-  'linearizability',
-);
-const present = existsSync(root);
-const isAvailable = hasOracle(`recorded histories in ${root}`, present, 'set DETCD_CONFORMANCE');
+/** Recorded histories whose verdicts are known. */
+const { directory: root, isAvailable } = conformanceData('linearizability');
 const stepsMax = 50_000_000;
 
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8');

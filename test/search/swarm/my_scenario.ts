@@ -1,12 +1,12 @@
 /** Scenario files as a user writes them, outside this repository. */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../../tidy/sources.ts';
+import { packageUnderTest } from '../../tidy/sources.ts';
 
 /** Installs detcd in a directory, as a symlink. */
 export function installIn(folder: string): void {
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
-  symlinkSync(root, join(folder, 'node_modules', 'detcd'), 'dir');
+  symlinkSync(packageUnderTest, join(folder, 'node_modules', 'detcd'), 'dir');
 }
 
 const body = (nemesis: string): string => `

@@ -6,8 +6,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { copyFile, mkdir, readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { create, extract, type ReadEntry } from 'tar';
-import { grouped, plural } from '../../sim/api/format.ts';
-import { UsageError } from '../../sim/base/usage_error.ts';
+import { grouped, plural, UsageError } from '../cli/internal.ts';
 
 type ExclusionReason = 'secret' | 'version control' | 'run output' | 'symbolic link';
 

@@ -2,7 +2,7 @@
 name: detcd-fleet
 
 x-fleet: &fleet
-  build: { context: .., dockerfile: deploy/Dockerfile }
+  build: { context: ../.., dockerfile: fleet/deploy/Dockerfile }
   init: true
   restart: unless-stopped
   depends_on: { postgres: { condition: service_healthy } }

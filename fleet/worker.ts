@@ -30,8 +30,7 @@ import {
   take,
 } from './queue.ts';
 import { failureLines, failuresOf } from './report.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
-import { UsageError } from '../../sim/base/usage_error.ts';
+import { exitCodes, failureReason, UsageError } from '../cli/internal.ts';
 
 export interface WorkerSettings {
   readonly machine: string;

@@ -6,16 +6,23 @@ import { once } from 'node:events';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
-import { shellQuote } from '../../core/serve/host/printing.ts';
-import type { CampaignRow, FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
-import { requireAllowedHost } from '../shared/allowed_hosts.ts';
+import {
+  type CampaignRow,
+  failureReason,
+  type FleetFailure,
+  type FleetReport,
+  grouped,
+  headersOf,
+  plural,
+  readViewerFile,
+  requireAllowedHost,
+  shellQuote,
+  UsageError,
+  viewerFolder,
+} from '../cli/internal.ts';
 import { absencesOf } from './closing.ts';
 import type { Database, Sql } from './database.ts';
 import { countJobs } from './queue.ts';
-import { grouped, plural } from '../../sim/api/format.ts';
-import { failureReason } from '../../sim/api/errors.ts';
-import { UsageError } from '../../sim/base/usage_error.ts';
-import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 
 const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 
@@ -121,7 +128,7 @@ export const dashboardPath = 'index.html#fleet=fleet.json';
 export async function writeReport(db: Database, report: FleetReport, folder: string): Promise<void> {
   try {
     await mkdir(join(folder, 'failures'), { recursive: true });
-    await cp(viewerFolder, folder, { recursive: true });
+    await cp(viewerFolder(), folder, { recursive: true });
     await writeFile(join(folder, 'fleet.json'), JSON.stringify(report));
     for (const { id, trace } of report.failures)
       if (trace !== null) await writeFile(join(folder, trace), (await traceOf(db, id)) ?? '');

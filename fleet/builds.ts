@@ -8,20 +8,23 @@
  */
 import { execFile, type ExecFileOptions } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdtempSync, realpathSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { extract } from 'tar';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
-import type { SwarmResult } from '../../sim/search/swarm.ts';
-import { catalogue } from '../../scenarios/catalogue.ts';
+import {
+  catalogue,
+  failureReason,
+  packageRoot,
+  readResults,
+  resultsFiles,
+  type SwarmResult,
+  UsageError,
+} from '../cli/internal.ts';
 import { filterTarball, type Upload } from './upload.ts';
-import { failureReason } from '../../sim/api/errors.ts';
-import { UsageError } from '../../sim/base/usage_error.ts';
-import { readResults, resultsFiles } from '../../sim/api/swarm_results.ts';
 
 export interface Build {
   readonly name: string;
@@ -104,7 +107,9 @@ export class BuildWorkspace {
         );
       const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
       if (isHere || commit !== null) directory = source;
-      await run('npm', ['pack', '--loglevel=error', source], { cwd });
+      // The running detcd is built already, and an installed one lacks the files that its `prepack` script needs.
+      const scripts = isHere && realpathSync(source) === resolve(ownFolder) ? ['--ignore-scripts'] : [];
+      await run('npm', ['pack', '--loglevel=error', ...scripts, source], { cwd });
       file = join(cwd, (await readdir(cwd))[0] ?? '');
       name = commit === null || source.includes('node_modules') ? basename(file, '.tgz') : commit;
     }
@@ -169,7 +174,7 @@ async function installDependencies(cwd: string, manifest: Manifest): Promise<voi
   };
   if (missing.every((name) => own[name] === dependencies[name])) {
     for (const name of missing) {
-      const places = createRequire(import.meta.url).resolve.paths(name) ?? [];
+      const places = createRequire(join(ownFolder, 'package.json')).resolve.paths(name) ?? [];
       await link(name, places.map((place) => join(place, name)).find((place) => existsSync(place)) ?? name);
     }
   } else {

@@ -10,9 +10,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type PgBoss from 'pg-boss';
-import { DataLock } from '../../core/serve/host/data_lock.ts';
-import { failureReason } from '../../sim/api/errors.ts';
-import { UsageError } from '../../sim/base/usage_error.ts';
+import { DataLock, failureReason, UsageError } from '../cli/internal.ts';
 
 /** Runs a statement. The prefix `fleet.` is replaced with the fleet's schema. */
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;

@@ -5,7 +5,7 @@
  *
  * Only seeds of the same scenario, flags and package count, and a seed that several builds ran counts once.
  */
-import type { FailureAbsence } from '../../sim/trace/fleet_report.ts';
+import type { FailureAbsence } from '../cli/internal.ts';
 import type { Sql } from './database.ts';
 
 /** The accepted probability of closing a failure that is still there. */

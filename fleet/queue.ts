@@ -12,11 +12,10 @@
  * cost and lets a new build run next. Any worker that finds the queue empty does the planning, so a fleet has
  * no leader.
  */
-import type { SwarmResult } from '../../sim/search/swarm.ts';
+import { formatViolation, type SwarmResult } from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
 import { type Database, queueName, type Sql, within } from './database.ts';
-import { formatViolation } from '../../sim/api/format.ts';
 
 export interface Batch {
   readonly kind: 'seeds';

@@ -1,4 +1,4 @@
-# Autoscaled workers and the dashboard (docs/how-to/fleet.md). Requires the Secret detcd-fleet and the image from deploy/Dockerfile.
+# Autoscaled workers and the dashboard (docs/how-to/fleet.md). Requires the Secret detcd-fleet and the image from fleet/deploy/Dockerfile.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: detcd-worker }

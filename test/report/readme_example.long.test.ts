@@ -1,0 +1,63 @@
+/**
+ * Checks that README.md, the tutorial and the start page show what `npm run example` prints today, including its
+ * numbers. The failing run is stored in testdata, so that the merge gate can replay it without a search.
+ * DETCD_UPDATE=1 stores it again and updates the start page. The documents are updated by hand.
+ */
+import { spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expect, it } from 'vitest';
+import { readRunFile, traceAt } from '../../sim/api/run_files.ts';
+import { project } from '../runtimes/node/project.ts';
+import { root } from '../tidy/sources.ts';
+import { missingLines } from './expected_output.ts';
+
+const storedRun = 'test/report/testdata/billing.seeds.json';
+const seedsFile = 'testdata/billing.seeds.json';
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+
+function expectRecorded(path: string, json: string): void {
+  if (process.env['DETCD_UPDATE'] === '1') writeFileSync(join(root, path), json);
+  expect(JSON.parse(read(path))).toEqual(JSON.parse(json));
+}
+
+/** Runs `npm run example` in a new project that has these files already. */
+function runExample(files: Readonly<Record<string, string>>) {
+  const directory = project({ 'package.json': '{ "type": "module" }', ...files });
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [join(root, 'tools/example.mjs'), directory],
+    {
+      encoding: 'utf8',
+      env: { ...process.env, NO_COLOR: '1' },
+    },
+  );
+  expect(status, stdout + stderr).toBe(1);
+  return { output: stdout + stderr, read: (name: string) => readFileSync(join(directory, name), 'utf8') };
+}
+
+it('the search of `npm run example` finds the stored run', () => {
+  expectRecorded(storedRun, runExample({}).read(seedsFile));
+});
+
+it('the documents and the start page show a replay of the stored run', () => {
+  const example = runExample({ [seedsFile]: read(storedRun) });
+  expect(example.output, 'the seed must still draw the stored faults').not.toContain(
+    'These faults come from',
+  );
+  const test = example.read('billing.test.ts');
+  for (const path of ['README.md', 'docs/tutorials/test-your-service.md']) {
+    expect(read(path)).toContain(`\`\`\`ts\n${test}\`\`\``);
+    const shown = /^SimTestError: billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
+    expect(missingLines(shown.split('\n'), example.output), `${path}\n${example.output}`).toEqual([]);
+  }
+
+  const report = /file:\S+report\.html/.exec(example.output)?.[0] ?? expect.unreachable(example.output);
+  const { explanation } = readRunFile(traceAt(dirname(fileURLToPath(report)))).info;
+  // The page has no room for the passing run, and its text speaks of one partition.
+  const { passing: _passing, window: _window, ...shown } = explanation ?? expect.unreachable();
+  expect(shown.faults.map(({ kind }) => kind)).toEqual(['partition']);
+  const recording = { test: test.slice(test.indexOf('simTest(')).trimEnd(), explanation: shown };
+  expectRecorded('viz/page/home_example.json', `${JSON.stringify(recording)}\n`);
+});

@@ -1,0 +1,30 @@
+/** The rewrites that tools/program.vite.config.mjs applies to the bundled code. */
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { parseAst, Visitor } from 'vite';
+import { expect, it } from 'vitest';
+import { root } from '../tidy/sources.ts';
+
+const library = join(root, 'dist/program/library.js');
+
+it('an object that starts with a spread and has more properties spreads null first', () => {
+  const code = readFileSync(library, 'utf8');
+  const firstSpreads: string[] = [];
+  new Visitor({
+    ObjectExpression({ properties: [first, second] }) {
+      if (first?.type === 'SpreadElement' && second !== undefined)
+        firstSpreads.push(code.slice(first.start, first.end));
+    },
+  }).visit(parseAst(code));
+  expect(new Set(firstSpreads)).toEqual(new Set(['...null']));
+  // No string or comment was changed.
+  expect(code.split('...null').length - 1).toBe(firstSpreads.length);
+});
+
+it('bundled packages use nothing that Node has deprecated', () => {
+  const load = `await import(${JSON.stringify(pathToFileURL(library))})`;
+  const args = ['--throw-deprecation', '--input-type=module', '--eval', load];
+  expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
+});
