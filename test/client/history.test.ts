@@ -77,6 +77,7 @@ describe('a run with all of etcd’s API', () => {
       expect(callSequence).toBeGreaterThan(open.get(process) ?? -1);
       open.set(process, returnSequence ?? Infinity);
     }
+    expect(open.size).toBeGreaterThan(0);
   });
 
   it('checks per-key linearizability only for keys without multi-key writes', () => {

@@ -53,6 +53,7 @@ describe("an operation's path through the cluster", () => {
   });
 
   it('includes only messages that were in flight after the invocation', () => {
+    expect(done.length).toBeGreaterThan(0);
     for (const operation of done.slice(0, 60)) {
       const { messages } = operationPath(model, operation);
       expect(messages.length).toBeGreaterThan(1);

@@ -4,12 +4,18 @@ import { pack } from '../../viz/model/run_link.ts';
 import { registerLoads } from '../../viz/live/scenario_file.ts';
 import { known, savedRun } from './scenario_file.ts';
 
+/** The scenarios whose run has a fault that the exporter cannot write as a nemesis call. */
+const unexportable = ['bit-rot', 'rolling-upgrade'];
+
 describe('every exportable scenario round-trips through a saved test', () => {
-  it.each(Object.keys(registerLoads))('%s', (name) => {
-    const saved = savedRun(name, '2', 6000);
-    if (saved === null) return;
+  it.each(Object.keys(registerLoads).filter((name) => !unexportable.includes(name)))('%s', (name) => {
+    const saved = savedRun(name, '2', 6000) ?? expect.unreachable(`${name} cannot be exported`);
     expect(saved.again.faultSchedule).toEqual(saved.original.faultSchedule);
     expect(saved.again.digest).toBe(saved.original.digest);
+  });
+
+  it.each(unexportable)('except %s', (name) => {
+    expect(savedRun(name, '2', 6000)).toBeNull();
   });
 });
 

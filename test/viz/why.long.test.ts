@@ -34,6 +34,7 @@ it.for([...byCheck.values()])(
   ({ id, scenario, seed }, { skip }) => {
     const { violations } = modelWith(scenario, seed, id as BugId).info.verdict;
     const numbers = (text: string) => new Set(text.match(/\d+/g));
+    expect(violations).not.toEqual([]);
     for (const violation of violations.slice(0, 1)) {
       const english = violation.message;
       const chinese = inChinese(() => translatedMessage(violation));

@@ -30,14 +30,18 @@ it('the fast path parses lines like the general parser', () => {
 });
 
 it('with one extra character in a line, the fast path agrees or declines', () => {
+  let accepted = 0;
   const letters = fc.constantFrom('0', '9', '\\', '"', 'é', '\t', 'x');
   fc.assert(
     fc.property(fc.constantFrom(...lines), fc.nat(), letters, (line, place, letter) => {
       const at = place % line.length;
       const changed = line.slice(0, at) + letter + line.slice(at);
       const read = usualOperation(changed, 0);
-      if (read !== null) expect(read).toEqual(ordinarily(changed));
+      if (read === null) return;
+      accepted++;
+      expect(read).toEqual(ordinarily(changed));
     }),
     { numRuns: 2000 },
   );
+  expect(accepted).toBeGreaterThan(0);
 });

@@ -67,12 +67,15 @@ const without = (operations: readonly EtcdOperation[]): EtcdOperation[] =>
 
 describe('the whole store by values', () => {
   it('accepts what the revision check accepts', () => {
+    let accepted = 0;
     for (let seed = 1; seed <= histories; seed++) {
       const real = history(drawFrom(seed), 3 + (seed % 10));
       const { verdict } = checkStore({ operations: real, watches: [] }, { stepsMax: 10_000 });
-      if (verdict === 'linearizable')
-        expect(checkWholeStore(without(real), { stepsMax: 100_000 })?.verdict, `seed ${seed}`).toBe(verdict);
+      if (verdict !== 'linearizable') continue;
+      accepted++;
+      expect(checkWholeStore(without(real), { stepsMax: 100_000 })?.verdict, `seed ${seed}`).toBe(verdict);
     }
+    expect(accepted).toBeGreaterThan(histories / 2);
   });
 
   it('agrees with the definition', () => {
