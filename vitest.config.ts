@@ -1,6 +1,7 @@
 import { withCompiled } from './test/compiled.ts';
 // Looks for etcd before the workers start, so that a missing binary is reported only once.
 import './test/etcd_process.ts';
+import { patientExpect } from './test/timeouts.ts';
 
 export default withCompiled({
   test: {
@@ -19,6 +20,7 @@ export default withCompiled({
     // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: patientExpect,
     // The code under test must keep no state between runs, so test files can share a worker's modules.
     isolate: false,
     // Vitest leaves a core free, which is half of a small machine.

@@ -2,6 +2,7 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { patternOf, technicalTerms } from '../viz/lessons/technical_terms.ts';
 import { describePage } from './viewer_fixture.ts';
+import { waitUntil } from '../timeouts.ts';
 
 /**
  * Returns all text in the viewport. It omits the lesson's title, which may name a technical term before the
@@ -25,7 +26,6 @@ describePage('a beginner’s path', (stage) => {
     ['zh', 390, 844, /有一个这样的程序，名叫 etcd/],
   ] as const)(
     'from the start page to the lesson on the log uses no term before defining it: %s at %i',
-    { timeout: 180_000 },
     async (language, width, height, etcdExplained) => {
       const { page, errors } = await stage.browser.open(`${stage.home}?lang=${language}`, {
         reducedMotion: 'reduce',
@@ -49,7 +49,8 @@ describePage('a beginner’s path', (stage) => {
       // Crash a machine of the start page's cluster, and watch two puts.
       await page.locator('.home-tools button').click();
       await page.locator('.home-cluster [data-lane]').first().click({ force: true });
-      while (!(await look()).includes('x = 2')) await page.waitForTimeout(150); // oxlint-disable-line no-await-in-loop
+      // The animation goes on between two looks, so a later value also counts.
+      await waitUntil('two puts', async () => /x = (?:[2-9]|\d\d)/.test(await look()));
 
       await page.locator('.home-actions .filled').click();
       const goOn = async (): Promise<void> => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type BrowserContext, type Page, chromium } from 'playwright-core';
 import { describe, it } from 'vitest';
 import { chromiumPath, chromiumRequired, missingBrowser } from './chromium.ts';
+import { waitMsMax } from '../timeouts.ts';
 
 /** `describe` for browser tests. Without a browser they are skipped, or fail if DETCD_REQUIRE_ORACLES=1. */
 export function describeInBrowser(name: string, tests: () => void): void {
@@ -45,6 +46,7 @@ export class TestBrowser {
     const context = await chromium.launchPersistentContext(profile, {
       executablePath: chromiumPath,
       headless: true,
+      timeout: waitMsMax,
       viewport: { width: 1600, height: 900 },
       args: [
         '--no-sandbox',
@@ -58,6 +60,7 @@ export class TestBrowser {
         '--host-resolver-rules=MAP classroom.test 127.0.0.1',
       ],
     });
+    context.setDefaultTimeout(waitMsMax);
     return new TestBrowser(context, profile);
   }
 
@@ -88,11 +91,6 @@ export class TestBrowser {
     await this.context.close();
     rmSync(this.profile, { recursive: true, force: true });
   }
-}
-
-/** Returns the durations, in ms, of all tasks so far that exceeded 50 ms. */
-export function longTasks(page: Page): Promise<number[]> {
-  return page.evaluate('window.longTasks');
 }
 
 /** How many different colours the lanes' canvas holds; 1 for a blank one. */

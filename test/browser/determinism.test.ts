@@ -38,9 +38,7 @@ describePage('determinism: Chromium and Node produce the same digest', (stage) =
       await page.evaluate(runAndShow({ scenario: scenario.name, seed, options: { durationMs } }));
       // The viewer's worker runs the scenario concurrently.
       const { digest } = runScenario({ scenario, seed, durationMs }).info;
-      await expect
-        .poll(() => page.locator('.facts code').first().textContent(), { timeout: 30_000 })
-        .toBe(digest);
+      await expect.poll(() => page.locator('.facts code').first().textContent()).toBe(digest);
       await page.evaluate('new Promise(requestAnimationFrame)');
       expect(errors.splice(0)).toEqual([]);
     },

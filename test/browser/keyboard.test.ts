@@ -5,6 +5,7 @@ import { commandKeys } from '../viz/command_keys.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
+import { waitMsMax } from '../timeouts.ts';
 
 /** The observable state that a key press can change. */
 interface ObservedState {
@@ -205,7 +206,7 @@ describePage('the keyboard', (stage) => {
           else expect(found, `${key}: ${name}`).toBe(wanted);
         }
       };
-      await vi.waitFor(changed, { timeout: 15_000, interval: 50 });
+      await vi.waitFor(changed, waitMsMax);
       if (keys[0] === 'b') await page.keyboard.press('b');
     }
     expect(errors.flat()).toEqual([]);

@@ -5,8 +5,6 @@ import { axeViolations } from './axe.ts';
 import { describePage } from './viewer_fixture.ts';
 import { ignoredTranslations } from '../viz/translated.ts';
 
-/** The page runs the scenario, and replays it for the explanation. */
-const runMs = 180_000;
 const still = { reducedMotion: 'reduce' } as const;
 const isCatalogue = (address: string): boolean => /messages|translator/.test(address);
 const languageOf = (page: Page): Promise<string> => page.evaluate('document.documentElement.lang');
@@ -21,35 +19,31 @@ async function expectChinese(page: Page, selector: string): Promise<void> {
 }
 
 describePage("the viewer's language", (stage) => {
-  it(
-    'defaults to the browser’s, and the switch keeps the run and is remembered',
-    { timeout: 2 * runMs },
-    async () => {
-      const { page, errors, requests } = await stage.browser.open('about:blank', still);
-      await page.addInitScript(
-        `Object.defineProperty(navigator, 'languages', { value: ['de', 'zh-CN', 'en'] })`,
-      );
-      await page.goto(`${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`);
-      await page.waitForSelector('.why .jump', { timeout: runMs });
-      expect(await languageOf(page)).toBe('zh-Hans');
-      expect(await page.locator('.violation-text p').textContent()).toMatch(
-        /^history\/linearizability: get\(\w+\) .* 就已返回/,
-      );
-      for (const part of ['.violation', '.why', '.buttons', '.legend', '.below'])
-        await expectChinese(page, part);
-      expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
-      const runs = (): number => requests.filter((address) => address.includes('run_worker')).length;
-      const before = runs();
-      await page.getByRole('button', { name: 'English' }).click();
-      await page.getByRole('heading', { name: 'What led to it' }).waitFor();
-      expect(runs()).toBe(before);
-      requests.length = 0;
-      await page.goto(`${stage.home}?again#lessons`);
-      await page.getByRole('heading', { name: 'Lessons' }).waitFor();
-      expect([await languageOf(page), ...requests.filter(isCatalogue), ...errors]).toEqual(['en']);
-      await page.close();
-    },
-  );
+  it('defaults to the browser’s, and the switch keeps the run and is remembered', async () => {
+    const { page, errors, requests } = await stage.browser.open('about:blank', still);
+    await page.addInitScript(
+      `Object.defineProperty(navigator, 'languages', { value: ['de', 'zh-CN', 'en'] })`,
+    );
+    await page.goto(`${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`);
+    await page.waitForSelector('.why .jump');
+    expect(await languageOf(page)).toBe('zh-Hans');
+    expect(await page.locator('.violation-text p').textContent()).toMatch(
+      /^history\/linearizability: get\(\w+\) .* 就已返回/,
+    );
+    for (const part of ['.violation', '.why', '.buttons', '.legend', '.below'])
+      await expectChinese(page, part);
+    expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
+    const runs = (): number => requests.filter((address) => address.includes('run_worker')).length;
+    const before = runs();
+    await page.getByRole('button', { name: 'English' }).click();
+    await page.getByRole('heading', { name: 'What led to it' }).waitFor();
+    expect(runs()).toBe(before);
+    requests.length = 0;
+    await page.goto(`${stage.home}?again#lessons`);
+    await page.getByRole('heading', { name: 'Lessons' }).waitFor();
+    expect([await languageOf(page), ...requests.filter(isCatalogue), ...errors]).toEqual(['en']);
+    await page.close();
+  });
 
   it('applies to scenarios and known bugs, which are searchable in both languages', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}?lang=zh#scenario=alchemy&seed=1`, still);

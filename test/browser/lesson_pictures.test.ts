@@ -52,7 +52,6 @@ describePage('the picture of a lesson', (stage) => {
 
   it.for(cases)(
     '$id in $lang shows its subject, and no label overlaps or is clipped',
-    { timeout: 400_000 },
     async ({ id, steps, lang, theme }) => {
       const { page, errors } = await stage.browser.open(
         `${stage.home}?lang=${lang}&theme=${theme}#lesson=${id}`,
@@ -60,7 +59,6 @@ describePage('the picture of a lesson', (stage) => {
           reducedMotion: 'reduce',
         },
       );
-      page.setDefaultTimeout(120_000);
       const seen = sizes.map((): string[] => []);
       for (let turn = 0; turn < 2 * steps.length; turn++) {
         await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');

@@ -41,6 +41,7 @@ const metrics = {
   lines: target('the same from JSON lines', 'ms', 5000),
   zoom95: target('zoom sweep, frame p95', 'ms', 17.5),
   zoom99: target('zoom sweep, frame p99', 'ms', 34),
+  zoomTask: target('longest task while zooming', 'ms', 500),
   seek: target('seek p95', 'ms', 50),
   step: target('step p95', 'ms', 16),
   search: target('search, the slowest of five', 'ms', 100),
@@ -61,8 +62,10 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
   metrics.load.values.push(loadMs);
   metrics.task.values.push(longestTaskMs);
   const frames: number[][] = [];
+  await page.evaluate('window.longTasks.length = 0');
   // oxlint-disable-next-line no-await-in-loop
   for (let i = 0; i < sweeps; i++) frames.push(await measureZoom(page, durationNs));
+  metrics.zoomTask.values.push(await page.evaluate<number>('Math.max(0, ...window.longTasks)'));
   const median = (share: number): number =>
     percentile(
       frames.map((deltas) => percentile(deltas, share)),

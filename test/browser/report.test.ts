@@ -15,10 +15,10 @@ import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
 import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
+import { testMsMax } from '../timeouts.ts';
 
 const laptop = { width: 1366, height: 768 };
 const phone = { width: 390, height: 844 };
-const runsMs = 300_000;
 const isUnique = "unique(logs('taken'), 'item')";
 const hostile = '</script><img src=x onerror=document.title=1><svg/onload=document.title=1>';
 
@@ -89,7 +89,7 @@ describePage('the report of a failing run', (stage) => {
         cwd: stage.files.folder,
         env: { ...process.env, VITEST: undefined },
         encoding: 'utf8',
-        timeout: runsMs,
+        timeout: testMsMax,
       });
       urls.set(scenario, /file:\S+report\.html/.exec(out)?.[0] ?? expect.unreachable(out + err));
     }
@@ -105,7 +105,7 @@ describePage('the report of a failing run', (stage) => {
     return page;
   }
 
-  it('shows the double charge on its first screen', { timeout: runsMs }, async () => {
+  it('shows the double charge on its first screen', async () => {
     const page = await open('billing.test.js');
     expect(await text(page, '.report-top')).toMatch(/an invoice is charged once seed 1/);
     expect(await text(page, '.report-headline')).toMatch(/occurred twice scenario\/check/);
@@ -128,27 +128,23 @@ describePage('the report of a failing run', (stage) => {
     expect(await find(page, 'worker.ts')).toMatch(/worker\.ts:\d+/);
   });
 
-  it(
-    'shows the source, request and response of a step, and is used by keyboard',
-    { timeout: runsMs },
-    async () => {
-      const page = await open('./lost-response.ts');
-      expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
-      expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
-      for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
-      const seen: string[] = [];
-      for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
-        seen.push(await text(page, '.step-details'));
-        await page.keyboard.press('ArrowDown');
-      }
-      expect(seen.join('\n')).toMatch(/buyer\.mjs:6.*REQUEST-BODY.*REQUEST-HEADER.*RESPONSE-BODY/);
-      expect(seen.at(-1)).toContain('scenario/check');
-      await page.keyboard.press('ArrowRight');
-      expect(await text(page, '.step-where')).toContain('passing run');
-    },
-  );
+  it('shows the source, request and response of a step, and is used by keyboard', async () => {
+    const page = await open('./lost-response.ts');
+    expect(await text(page, '.step.failing.is-evidence')).toMatch(/^.*item: 2.*\n.*item: 2.*$/);
+    expect(await text(page, '.step-details')).toMatch(/counter\.mjs:7.*Fields item 2/);
+    for (const key of ['Tab', 'Tab', 'Tab', 'Tab', 'Home']) await page.keyboard.press(key);
+    const seen: string[] = [];
+    for (let left = await page.locator('.step.failing').count(); left > 0; left--) {
+      seen.push(await text(page, '.step-details'));
+      await page.keyboard.press('ArrowDown');
+    }
+    expect(seen.join('\n')).toMatch(/buyer\.mjs:6.*REQUEST-BODY.*REQUEST-HEADER.*RESPONSE-BODY/);
+    expect(seen.at(-1)).toContain('scenario/check');
+    await page.keyboard.press('ArrowRight');
+    expect(await text(page, '.step-where')).toContain('passing run');
+  });
 
-  it('leads to a timeline that fits its steps and has nothing of Raft', { timeout: runsMs }, async () => {
+  it('leads to a timeline that fits its steps and has nothing of Raft', async () => {
     const page = await open('./lost-response.ts');
     await page.getByRole('link', { name: 'In the timeline' }).press('Enter');
     await page.waitForSelector('.overlay rect.selection');
@@ -175,13 +171,13 @@ describePage('the report of a failing run', (stage) => {
     await page.waitForSelector('.timeline');
   });
 
-  it('names the member that answered a put', { timeout: runsMs }, async () => {
+  it('names the member that answered a put', async () => {
     const page = await open('./good-put.ts');
     await page.goto(`${page.url()}#filter=colour`);
     expect(await find(page, 'kind:invoke colour')).toMatch(/status ok.*answered by n1 after [\d.]+ ms/);
   });
 
-  it('shows what a plain assert has read', { timeout: runsMs }, async () => {
+  it('shows what a plain assert has read', async () => {
     const page = await open('./plain-assert.ts');
     expect((await text(page, '.step.failing.is-log')).match(/taken/g)?.length).toBeGreaterThanOrEqual(4);
     await page.getByRole('link', { name: 'Full timeline' }).click();
@@ -189,19 +185,19 @@ describePage('the report of a failing run', (stage) => {
     expect(await text(page, '.event-description')).toContain('taken');
   });
 
-  it('shows the lines around an uncaught error', { timeout: runsMs }, async () => {
+  it('shows the lines around an uncaught error', async () => {
     const page = await open('./throws.ts');
     expect(await text(page, '.report-message')).toContain('counter threw RangeError');
     expect(await text(page, 'mark.source-line')).toMatch(/^6 .*throw new RangeError/);
   });
 
-  it("explains etcd's own failures", { timeout: runsMs }, async () => {
+  it("explains etcd's own failures", async () => {
     const page = await open('bug-local-reads', '--bug', 'local-reads');
     expect(await text(page, '.sequence-columns')).toMatch(/n\d/);
     expect(await text(page, '.step.failing.is-service')).toMatch(/responds from entry \d+ while/);
   });
 
-  it('keeps hostile bodies, headers and logs as text', { timeout: runsMs }, async () => {
+  it('keeps hostile bodies, headers and logs as text', async () => {
     const page = await open('./hostile.ts');
     const title = await page.title();
     let shown = '';
@@ -222,20 +218,16 @@ describePage('the report of a failing run', (stage) => {
     { colorScheme: 'dark', ...phone },
   ] as const;
 
-  it.for(screens)(
-    'is accessible in $colorScheme at $width px',
-    { timeout: runsMs },
-    async ({ colorScheme, ...size }) => {
-      const page = await open('./lost-response.ts');
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize(size);
-      await page.reload();
-      await page.locator('.step.failing.is-message').first().click();
-      expect(await page.getAttribute('html', 'data-theme')).toBe(colorScheme);
-      expect((await page.locator('.step-head').boundingBox())?.y).toBeLessThan(size.height);
-      expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
-    },
-  );
+  it.for(screens)('is accessible in $colorScheme at $width px', async ({ colorScheme, ...size }) => {
+    const page = await open('./lost-response.ts');
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize(size);
+    await page.reload();
+    await page.locator('.step.failing.is-message').first().click();
+    expect(await page.getAttribute('html', 'data-theme')).toBe(colorScheme);
+    expect((await page.locator('.step-head').boundingBox())?.y).toBeLessThan(size.height);
+    expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
+  });
 
   it.for(screens)(
     'is linked from an index that is accessible in $colorScheme at $width px',

@@ -61,10 +61,11 @@ describePage('screenshots of the stage', (stage) => {
     const { page } = await stage.browser.open(`${stage.home}?theme=${theme}#lessons`, {
       reducedMotion: 'reduce',
     });
-    page.setDefaultTimeout(120_000);
     await page.setViewportSize({ width: 900, height: 500 });
     await page.waitForSelector('.lesson-card');
-    for (const { name, link } of scenes.filter((scene) => scene.theme === theme)) {
+    const themed = scenes.filter((scene) => scene.theme === theme);
+    expect(themed).toHaveLength(5);
+    for (const { name, link } of themed) {
       await page.evaluate(
         `document.querySelector('.ring-view')?.remove(); location.hash = ${JSON.stringify(link)}`,
       );

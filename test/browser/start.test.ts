@@ -66,10 +66,12 @@ describePage('the start page', (stage) => {
     });
     await page.goto(stage.home);
     await page.waitForSelector('.entry-card');
+    const simulators = (): string[] => requests.filter((address) => address.includes('run_worker'));
+    await expect.poll(simulators).toHaveLength(1);
     await page.evaluate(`location.hash = 'trace=traces/next.detcd'`);
     await left;
     await page.waitForTimeout(3000);
-    expect(requests.filter((address) => address.includes('run_worker'))).toHaveLength(1);
+    expect(simulators()).toHaveLength(1);
     expect(errors).toEqual([]);
     await page.close();
   });
@@ -103,12 +105,13 @@ describePage('the start page', (stage) => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.waitForSelector('.home-cluster [aria-label*="decides"]');
     await page.getByRole('button', { name: 'Play', exact: true }).click();
-    await page.waitForSelector('.home-cluster [aria-label*="x = 1"]');
+    // The next put replaces this value. `waitForFunction` looks in every frame, so it cannot miss it.
+    await page.waitForFunction(`document.querySelector('.home-cluster [aria-label*="x = 1"]') !== null`);
     await page.getByRole('button', { name: 'Stop', exact: true }).click();
     await page.getByRole('link', { name: 'Start the lessons' }).click();
     await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
     await expect
-      .poll(() => page.workers().filter((each) => each.url().includes('run_worker')), { timeout: 30_000 })
+      .poll(() => page.workers().filter((each) => each.url().includes('run_worker')))
       .toHaveLength(0);
     expect(errors).toEqual([]);
     await page.close();

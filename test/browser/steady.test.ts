@@ -1,9 +1,6 @@
 import { expect, it } from 'vitest';
 import { describePage } from './viewer_fixture.ts';
 
-/** The page runs the scenario, and replays it for the explanation. */
-const runMs = 180_000;
-
 describePage('layout stability', (stage) => {
   it('a live run updates its statistics, wraps long values, and confirms a reload after a change', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on`);
@@ -32,30 +29,26 @@ describePage('layout stability', (stage) => {
     await page.close();
   });
 
-  it(
-    'a failing run opens with its causes, which stay visible while the user steps through them',
-    { timeout: 2 * runMs },
-    async () => {
-      const { page, errors } = await stage.browser.open(
-        `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
-      );
-      const causes = page.locator('.why .jump');
-      await causes.filter({ hasText: 'is elected leader of term 8' }).click({ timeout: runMs });
-      expect((await causes.allTextContents()).join('\n')).toMatch(
-        /partition n2 .*n3: is elected leader of term 8.*n2: still leads term 7/s,
-      );
-      expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
-        /is leader in term 8/,
-      );
-      expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
-      await page.keyboard.press('.');
-      expect(await page.locator('.why').isVisible()).toBe(false);
-      await page.getByRole('link', { name: 'Report' }).click();
-      expect(await page.locator('.sequence').innerText()).toContain('still leads term 7');
-      expect(errors).toEqual([]);
-      await page.close();
-    },
-  );
+  it('a failing run opens with its causes, which stay visible while the user steps through them', async () => {
+    const { page, errors } = await stage.browser.open(
+      `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
+    );
+    const causes = page.locator('.why .jump');
+    await causes.filter({ hasText: 'is elected leader of term 8' }).click();
+    expect((await causes.allTextContents()).join('\n')).toMatch(
+      /partition n2 .*n3: is elected leader of term 8.*n2: still leads term 7/s,
+    );
+    expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
+      /is leader in term 8/,
+    );
+    expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
+    await page.keyboard.press('.');
+    expect(await page.locator('.why').isVisible()).toBe(false);
+    await page.getByRole('link', { name: 'Report' }).click();
+    expect(await page.locator('.sequence').innerText()).toContain('still leads term 7');
+    expect(errors).toEqual([]);
+    await page.close();
+  });
 
   it('the start page does not shift when the scenarios load', async () => {
     const { page } = await stage.browser.open('about:blank');

@@ -9,6 +9,7 @@ import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { describePage } from './viewer_fixture.ts';
+import { testMsMax } from '../timeouts.ts';
 
 const still = { reducedMotion: 'reduce' } as const;
 
@@ -160,21 +161,17 @@ describePage('teaching features', (stage) => {
     await page.close();
   });
 
-  it.runIf(process.env['DETCD_UPDATE'] === '1')(
-    'records the clip of the documents',
-    { timeout: 600_000 },
-    async () => {
-      const link = 'scenario=lesson-leader&members=5&seed=1&durationMs=7000&stage&t=0';
-      const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
-      page.setDefaultTimeout(500_000);
-      await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
-      await page.getByRole('button', { name: /^Share/ }).click();
-      await page.getByRole('spinbutton', { name: /from second/ }).fill('2.2');
-      await page.getByRole('spinbutton', { name: /to second/ }).fill('5.1');
-      writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
-      await page.close();
-    },
-  );
+  it.runIf(process.env['DETCD_UPDATE'] === '1')('records the clip of the documents', async () => {
+    const link = 'scenario=lesson-leader&members=5&seed=1&durationMs=7000&stage&t=0';
+    const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
+    page.setDefaultTimeout(testMsMax);
+    await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
+    await page.getByRole('button', { name: /^Share/ }).click();
+    await page.getByRole('spinbutton', { name: /from second/ }).fill('2.2');
+    await page.getByRole('spinbutton', { name: /to second/ }).fill('5.1');
+    writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
+    await page.close();
+  });
 
   it('the offline file has the lessons and the simulator, and makes no requests', async () => {
     const { page, errors, requests } = await stage.browser.open(`${stage.home}#lessons`, still);

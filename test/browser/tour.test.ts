@@ -6,8 +6,6 @@ import { drawn } from './browser.ts';
 import { smallPng } from './small_png.ts';
 import { describePage } from './viewer_fixture.ts';
 
-/** The page runs the scenario, and replays it for the explanation. */
-const runMs = 180_000;
 const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
 
 /** Checks that a screenshot exists in docs/. DETCD_UPDATE=1 regenerates it. */
@@ -31,87 +29,83 @@ describePage('docs/tutorials/read-a-timeline.md', (stage) => {
   const label = async (page: Page, member: string): Promise<string> =>
     (await page.locator('.lane-label', { hasText: member }).innerText()).replaceAll(/\s+/g, ' ');
 
-  it(
-    'leads from the start page to the cause of a stale read, and matches the viewer',
-    { timeout: 2 * runMs },
-    async () => {
-      const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
-      await page.setViewportSize({ width: 1280, height: 800 });
-      const panel = page.locator('.inspector');
+  it('leads from the start page to the cause of a stale read, and matches the viewer', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.setViewportSize({ width: 1280, height: 800 });
+    const panel = page.locator('.inspector');
 
-      // Tutorial step 1: the verdict shows what is wrong.
-      const linkName = 'A stale read: find out why in three minutes';
-      expectQuoted(linkName);
-      await page.getByRole('link', { name: linkName }).click();
-      await page.waitForSelector('.verdict.failed', { timeout: runMs });
-      expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability/);
-      const message = (await page.locator('.violation-text p').innerText()).replace(
-        /^history\/linearizability: /,
-        '',
-      );
-      const [, read = '', write = ''] =
-        /^(get\(key\d\) = "[^"]+") by c\d+ began at .* after (put\(key\d, "[^"]+"\)) by/.exec(message) ?? [];
-      expectQuoted(read, write);
-      await page.locator('.violation summary').click();
-      const why = await page.locator('.violation-text li').allInnerTexts();
-      const reasons = why.filter((line) => line.includes('? No: '));
-      expect(reasons).toHaveLength(2);
-      await picture(page, 'tour-1');
-      await page.locator('.violation summary').click();
+    // Tutorial step 1: the verdict shows what is wrong.
+    const linkName = 'A stale read: find out why in three minutes';
+    expectQuoted(linkName);
+    await page.getByRole('link', { name: linkName }).click();
+    await page.waitForSelector('.verdict.failed');
+    expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability/);
+    const message = (await page.locator('.violation-text p').innerText()).replace(
+      /^history\/linearizability: /,
+      '',
+    );
+    const [, read = '', write = ''] =
+      /^(get\(key\d\) = "[^"]+") by c\d+ began at .* after (put\(key\d, "[^"]+"\)) by/.exec(message) ?? [];
+    expectQuoted(read, write);
+    await page.locator('.violation summary').click();
+    const why = await page.locator('.violation-text li').allInnerTexts();
+    const reasons = why.filter((line) => line.includes('? No: '));
+    expect(reasons).toHaveLength(2);
+    await picture(page, 'tour-1');
+    await page.locator('.violation summary').click();
 
-      // Tutorial step 2: jump to where it happened.
-      const show = page.getByRole('button', { name: /^Show it$/ });
-      expectQuoted(await show.innerText());
-      await show.click();
-      await drawn(page);
-      expect(await panel.innerText()).toMatch(/Illegal: get\(key\d\)/);
-      expect(await label(page, 'n2')).toBe('n2 leader t7');
-      expect(await label(page, 'n3')).toBe('n3 leader t8');
-      expectQuoted('**n2, leader, term 7**', '**n3, leader, term 8**');
-      await picture(page, 'tour-2');
+    // Tutorial step 2: jump to where it happened.
+    const show = page.getByRole('button', { name: /^Show it$/ });
+    expectQuoted(await show.innerText());
+    await show.click();
+    await drawn(page);
+    expect(await panel.innerText()).toMatch(/Illegal: get\(key\d\)/);
+    expect(await label(page, 'n2')).toBe('n2 leader t7');
+    expect(await label(page, 'n3')).toBe('n3 leader t8');
+    expectQuoted('**n2, leader, term 7**', '**n3, leader, term 8**');
+    await picture(page, 'tour-2');
 
-      // Tutorial step 3: find the member that responded.
-      expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 responds/);
-      expectQuoted('_n2 gets the request_, _n2 responds_');
-      await page.keyboard.press(']');
-      expect(await panel.innerText()).toMatch(/client request from c3 to n2/);
-      await page.keyboard.press('m');
-      expect(await panel.innerText()).toMatch(/n2 at this moment\s+role\s+leader\s+term\s+7/);
-      expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n2 to c3/);
-      await page.keyboard.press('z');
-      await drawn(page);
-      expect(await page.locator('.axis').first().textContent()).toMatch(/22\.87\d* s/);
-      await picture(page, 'tour-3');
+    // Tutorial step 3: find the member that responded.
+    expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 responds/);
+    expectQuoted('_n2 gets the request_, _n2 responds_');
+    await page.keyboard.press(']');
+    expect(await panel.innerText()).toMatch(/client request from c3 to n2/);
+    await page.keyboard.press('m');
+    expect(await panel.innerText()).toMatch(/n2 at this moment\s+role\s+leader\s+term\s+7/);
+    expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n2 to c3/);
+    await page.keyboard.press('z');
+    await drawn(page);
+    expect(await page.locator('.axis').first().textContent()).toMatch(/22\.87\d* s/);
+    await picture(page, 'tour-3');
 
-      // Tutorial step 4: find the cause.
-      await page.keyboard.press('Escape');
-      expect(await panel.innerText()).toMatch(/injected bugs\s+local-reads/);
+    // Tutorial step 4: find the cause.
+    await page.keyboard.press('Escape');
+    expect(await panel.innerText()).toMatch(/injected bugs\s+local-reads/);
 
-      // Double-check by listing all of the read's events.
-      const [, operation = ''] = /\bop:(\d+)\b/.exec(tour) ?? [];
-      await page.keyboard.press('/');
-      await page.keyboard.type(`op:${operation}`);
-      await page.keyboard.press('Enter');
-      expect(await page.locator('.search-count').first().innerText()).toMatch(/1 of 6/);
-      await page.getByRole('button', { name: 'Table of events (B)' }).click();
-      await page.getByLabel(`only search hits`).check();
-      const rows = page.locator('.event-table').first();
-      expect(await rows.innerText()).toContain('6 events');
-      expect(await rows.innerText()).not.toMatch(/heartbeat to|appends/i);
-      await picture(page, 'tour-4');
-      expect(errors).toEqual([]);
-      await page.close();
-    },
-  );
+    // Double-check by listing all of the read's events.
+    const [, operation = ''] = /\bop:(\d+)\b/.exec(tour) ?? [];
+    await page.keyboard.press('/');
+    await page.keyboard.type(`op:${operation}`);
+    await page.keyboard.press('Enter');
+    expect(await page.locator('.search-count').first().innerText()).toMatch(/1 of 6/);
+    await page.getByRole('button', { name: 'Table of events (B)' }).click();
+    await page.getByLabel(`only search hits`).check();
+    const rows = page.locator('.event-table').first();
+    expect(await rows.innerText()).toContain('6 events');
+    expect(await rows.innerText()).not.toMatch(/heartbeat to|appends/i);
+    await picture(page, 'tour-4');
+    expect(errors).toEqual([]);
+    await page.close();
+  });
 
-  it('has a picture for the README', { timeout: 2 * runMs }, async () => {
+  it('has a picture for the README', async () => {
     // The election that made the tutorial's read stale, zoomed in enough to show every message.
     const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1600, height: 900 });
-    await page.waitForSelector('.verdict.failed', { timeout: runMs });
+    await page.waitForSelector('.verdict.failed');
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
     expect(await page.locator('.event-description').innerText()).toBe('n3 is leader in term 8');
     await picture(page, 'timeline');

@@ -77,11 +77,16 @@ describePage('playing a run', (stage) => {
     await page.keyboard.press('Space');
     await page.waitForSelector('line.playhead', { state: 'attached' });
     await page.evaluate(`window.places = new Set();
+      window.sinceMs = performance.now();
       new MutationObserver(() => places.add(document.querySelector('line.playhead')?.getAttribute('x1')))
         .observe(document.querySelector('svg.overlay'), { subtree: true, attributes: true })`);
     await expectPlaying(page);
     await page.waitForTimeout(1200);
-    expect(await page.evaluate('places.size')).toBeLessThanOrEqual(5);
+    // A busy machine oversleeps, so the limit follows from the time that has passed: a step every 500 ms.
+    const [places, passedMs] = await page.evaluate<[number, number]>(
+      '[places.size, performance.now() - sinceMs]',
+    );
+    expect(places).toBeLessThanOrEqual(2 + passedMs / 500);
     expect(errors).toEqual([]);
     await page.close();
   });

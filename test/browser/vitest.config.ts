@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { withCompiled } from '../compiled.ts';
 import { chromiumRequired, missingBrowser } from './chromium.ts';
+import { patientExpect, testMsMax } from '../timeouts.ts';
 
 if (missingBrowser !== null && !chromiumRequired) {
   process.stderr.write(`browser tests SKIPPED: ${missingBrowser}\n`);
@@ -10,9 +11,10 @@ export default withCompiled({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {
     include: ['test/browser/**/*.test.ts'],
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
-    // Run one browser at a time, because some tests measure timing.
+    testTimeout: testMsMax,
+    hookTimeout: testMsMax,
+    expect: patientExpect,
+    // Run one browser at a time, because each one keeps several cores busy.
     fileParallelism: false,
   },
 });

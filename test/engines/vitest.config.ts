@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { withCompiled } from '../compiled.ts';
+import { patientExpect } from '../timeouts.ts';
 
 /** The tests that need the database engines (`npm run engines`): `npm run test:engines`. */
 export default withCompiled({
@@ -9,6 +10,7 @@ export default withCompiled({
     setupFiles: ['test/seed.ts'],
     testTimeout: 1_200_000,
     hookTimeout: 1_200_000,
+    expect: patientExpect,
     isolate: false,
     maxWorkers: '100%',
   },

@@ -3,6 +3,7 @@ import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { withCompiled } from '../compiled.ts';
+import { patientExpect } from '../timeouts.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -32,6 +33,7 @@ export default withCompiled({
     setupFiles: ['test/seed.ts'],
     testTimeout: 1_200_000,
     hookTimeout: 1_200_000,
+    expect: patientExpect,
     // A new worker for each file would compile the simulator again.
     isolate: false,
     maxWorkers: '100%',

@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { withCompiled } from '../compiled.ts';
 import '../etcd_process.ts';
+import { patientExpect, testMsMax } from '../timeouts.ts';
 
 /** Slow tests that use a real etcd as the oracle: `npm run test:oracle`. */
 export default withCompiled({
@@ -8,8 +9,9 @@ export default withCompiled({
   test: {
     include: ['test/**/*.oracle.test.ts'],
     setupFiles: ['test/seed.ts'],
-    testTimeout: 120_000,
-    hookTimeout: 60_000,
+    testTimeout: testMsMax,
+    hookTimeout: testMsMax,
+    expect: patientExpect,
     isolate: false,
     // Run one file at a time, because CPU contention causes spurious elections.
     maxWorkers: 1,
