@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
-import { type Cluster, type ClusterMember, pause, type Program, withCluster } from './cluster.ts';
+import { type Cluster, type ClusterMember, eventually, pause, type Program, withCluster } from './cluster.ts';
 import { RecordedLoad } from './recorded_load.ts';
+import { testMsMax } from '../../timeouts.ts';
 
 const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const clients = 6;
@@ -30,36 +31,46 @@ export const stoppedAndContinued: Fault = async (_cluster, leader) => {
   await leader.isReady();
 };
 
-export interface ChaosFacts {
+/** The least amount of work that a test does, however long that takes. */
+export interface ChaosWork {
   readonly faults: number;
+  /** The number of successful operations. */
   readonly succeeded: number;
 }
 
+export interface ChaosResult {
+  /** The keys whose write was acknowledged, but which are missing at the end. */
+  readonly lost: readonly string[];
+  /** The first word that `detcd check` prints for the history. */
+  readonly verdict: string;
+}
+
 /**
- * Runs three members under load and repeatedly injects `fault` into the leader. Throws unless the history is
- * linearizable, every acknowledged write is present and all members end with the same data.
+ * Runs three members under load and injects `fault` into the leader until `work` is done. Throws if the
+ * history is not linearizable, or unless all members end with the same data.
  */
-export async function survives(
+export async function runWithFaults(
   fault: Fault,
-  seconds: number,
+  work: ChaosWork,
   programs: readonly Program[] = ['detcd', 'detcd', 'detcd'],
-): Promise<ChaosFacts> {
+): Promise<ChaosResult> {
   return withCluster(programs, { args: ['--snapshot-count=500'] }, async (cluster) => {
     const load = new RecordedLoad(cluster, clients);
-    const until = Date.now() + seconds * 1000;
-    let faults = 0;
-    for (; Date.now() < until; faults++) {
-      await pause(calmMs);
-      await fault(cluster, await cluster.leader());
+    try {
+      const deadline = Date.now() + testMsMax;
+      for (let faults = 0; faults < work.faults || load.succeeded < work.succeeded; faults++) {
+        if (Date.now() > deadline) throw new Error(`only ${load.succeeded} operations in ${faults} faults`);
+        await pause(calmMs);
+        await fault(cluster, await cluster.leader());
+      }
+    } finally {
+      await load.stop();
     }
-    await load.stop();
-    const found = await keysOnce(cluster.members[0] as ClusterMember);
+    const found = await eventually('the keys', () => keysOnce(cluster.members[0] as ClusterMember));
     const lost = load.acknowledged.filter((key) => !found.has(key));
-    if (lost.length > 0) throw new Error(`acknowledged and lost: ${lost.join(', ')}`);
-    const verdict = check(load.lines);
-    if (!verdict.startsWith('PASSED ')) throw new Error(verdict);
+    const [verdict = ''] = check(load.lines).split(' ');
     await cluster.agreedHash();
-    return { faults, succeeded: load.succeeded };
+    return { lost, verdict };
   });
 }
 

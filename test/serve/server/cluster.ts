@@ -6,9 +6,11 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
 import { etcdctl, guardOf, scratchDirectory } from '../../etcd_process.ts';
 import { freePort } from '../../free_port.ts';
+import { waitMsMax, waitUntil } from '../../timeouts.ts';
 
 const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
-const stepMsMax = 40_000;
+/** The timeout of a call that is retried, or that goes to a member that may be paused. */
+const probeMs = 2000;
 
 export type Program = 'detcd' | 'etcd';
 
@@ -26,7 +28,7 @@ export interface ClusterOptions {
 }
 
 export async function eventually<Result>(what: string, probe: () => Promise<Result | null>): Promise<Result> {
-  const deadline = Date.now() + stepMsMax;
+  const deadline = Date.now() + waitMsMax;
   let failure: unknown = null;
   for (;;) {
     try {
@@ -35,7 +37,7 @@ export async function eventually<Result>(what: string, probe: () => Promise<Resu
     } catch (error) {
       failure = error;
     }
-    if (Date.now() > deadline) throw new Error(`${what}: not within ${stepMsMax} ms`, { cause: failure });
+    if (Date.now() > deadline) throw new Error(`${what}: not within ${waitMsMax} ms`, { cause: failure });
     await pause(50);
   }
 }
@@ -116,7 +118,11 @@ export class ClusterMember {
   }
 
   /** Calls the JSON gateway. Rejects with the response body on an error. */
-  async call(method: string, body: unknown, timeoutMs = 8000): Promise<Readonly<Record<string, unknown>>> {
+  async call(
+    method: string,
+    body: unknown,
+    timeoutMs = waitMsMax,
+  ): Promise<Readonly<Record<string, unknown>>> {
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await fetch(`${this.url}/v3/${method}`, {
       method: 'POST',
@@ -128,10 +134,23 @@ export class ClusterMember {
     return JSON.parse(text) as Readonly<Record<string, unknown>>;
   }
 
+  /** Puts a key. Retries if an election interrupts the put, because a starved leader can lose its term. */
+  async put(key: string, value: string): Promise<void> {
+    await waitUntil(`put ${key}`, () =>
+      this.call('kv/put', { key: btoa(key), value: btoa(value) }).then(
+        () => true,
+        (error: unknown) => {
+          if (/etcdserver: (?:leader changed|no leader|request timed out)/.test(String(error))) return false;
+          throw error;
+        },
+      ),
+    );
+  }
+
   async isReady(): Promise<void> {
     await eventually(`${this.name} is ready: ${this.log.slice(-3000)}`, async () => {
       if (this.child?.exitCode !== null) throw new Error(this.log.slice(-3000));
-      await this.call('kv/range', { key: btoa('ready') }, 2000);
+      await this.call('kv/range', { key: btoa('ready') }, probeMs);
       return true;
     });
   }
@@ -141,8 +160,8 @@ export class ClusterMember {
   }
 
   /** Returns the member's id and its leader's id, in hex. */
-  async status(): Promise<{ readonly id: string; readonly leader: string }> {
-    const reply = await this.call('maintenance/status', {}, 2000);
+  async status(timeoutMs = waitMsMax): Promise<{ readonly id: string; readonly leader: string }> {
+    const reply = await this.call('maintenance/status', {}, timeoutMs);
     const header = reply['header'] as { readonly member_id: string };
     const hex = (text: unknown): string => BigInt(typeof text === 'string' ? text : 0).toString(16);
     return { id: hex(header.member_id), leader: hex(reply['leader']) };
@@ -234,7 +253,7 @@ export class Cluster {
     return eventually('a leader', async () => {
       const statuses = await Promise.all(
         this.members.map((member) =>
-          member.status().then(
+          member.status(probeMs).then(
             ({ id, leader }) => ({ member, id, leader }),
             () => null,
           ),
@@ -267,7 +286,7 @@ export class Cluster {
     const atOnce = 40;
     for (let at = 0; at < count; at += atOnce) {
       const puts = Array.from({ length: Math.min(atOnce, count - at) }, (_, i) =>
-        via.call('kv/put', { key: btoa(`${prefix}${at + i}`), value: btoa(`value ${at + i}`) }),
+        via.put(`${prefix}${at + i}`, `value ${at + i}`),
       );
       await Promise.all(puts);
     }

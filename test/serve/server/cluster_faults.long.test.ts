@@ -1,16 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { killed, stoppedAndContinued, survives } from './chaos.ts';
+import { killed, runWithFaults, stoppedAndContinued } from './chaos.ts';
 
-describe('three detcd members, for a minute', () => {
+const work = { faults: 16, succeeded: 1000 };
+const unharmed = { lost: [], verdict: 'PASSED' };
+
+describe('three detcd members, under many faults', () => {
   it('lose no data while the leader is repeatedly killed', async () => {
-    const { faults, succeeded } = await survives(killed, 60);
-    expect(faults).toBeGreaterThanOrEqual(8);
-    expect(succeeded).toBeGreaterThan(1000);
+    expect(await runWithFaults(killed, work)).toEqual(unharmed);
   });
 
   it('stay linearizable while the leader is repeatedly paused', async () => {
-    const { faults, succeeded } = await survives(stoppedAndContinued, 60);
-    expect(faults).toBeGreaterThanOrEqual(8);
-    expect(succeeded).toBeGreaterThan(1000);
+    expect(await runWithFaults(stoppedAndContinued, work)).toEqual(unharmed);
   });
 });

@@ -1,28 +1,23 @@
 import { describe, expect, it } from 'vitest';
 import { hasEtcd } from '../../etcd_process.ts';
-import { killed, stoppedAndContinued, survives } from './chaos.ts';
+import { killed, runWithFaults, stoppedAndContinued } from './chaos.ts';
 
-/** The duration of each test. cluster_faults.long.test.ts runs the same tests for a minute each. */
-const seconds = 15;
+/** cluster_faults.long.test.ts runs the same tests with more faults. */
+const work = { faults: 4, succeeded: 50 };
+const unharmed = { lost: [], verdict: 'PASSED' };
 
 describe('three detcd members', () => {
   it('lose no data while the leader is repeatedly killed', async () => {
-    const { faults, succeeded } = await survives(killed, seconds);
-    expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(50);
+    expect(await runWithFaults(killed, work)).toEqual(unharmed);
   });
 
   it('stay linearizable while the leader is repeatedly paused', async () => {
-    const { faults, succeeded } = await survives(stoppedAndContinued, seconds);
-    expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(50);
+    expect(await runWithFaults(stoppedAndContinued, work)).toEqual(unharmed);
   });
 });
 
 describe.skipIf(!hasEtcd)('two detcd members and one etcd member', () => {
   it('lose no data while the leader is repeatedly killed', async () => {
-    const { faults, succeeded } = await survives(killed, seconds, ['detcd', 'etcd', 'detcd']);
-    expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(50);
+    expect(await runWithFaults(killed, work, ['detcd', 'etcd', 'detcd'])).toEqual(unharmed);
   });
 });
