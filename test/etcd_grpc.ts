@@ -1,16 +1,12 @@
 /** Unary gRPC calls to a real etcd, with messages from our own encoder. */
 import { type ClientHttp2Session, connect } from 'node:http2';
+import { waitMsMax } from './timeouts.ts';
 
 export interface GrpcResult {
   readonly status: number;
   readonly message: string;
   readonly body: Uint8Array;
 }
-
-/**
- * The timeout for one call. It is longer than etcd's own request timeout, so that etcd's error arrives first.
- */
-const callMsMax = 12_000;
 
 export class GrpcSession {
   private readonly session: ClientHttp2Session;
@@ -40,8 +36,8 @@ export class GrpcSession {
         const encoded = headers['grpc-message'];
         text = typeof encoded === 'string' ? decodeURIComponent(encoded) : '';
       };
-      stream.setTimeout(callMsMax, () =>
-        stream.destroy(new Error(`${method}: no response in ${callMsMax} ms`)),
+      stream.setTimeout(waitMsMax, () =>
+        stream.destroy(new Error(`${method}: no response in ${waitMsMax} ms`)),
       );
       stream.on('response', readStatus);
       stream.on('trailers', readStatus);

@@ -15,10 +15,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasOracle } from './oracle.ts';
 import { freePort } from './free_port.ts';
+import { waitMsMax, withCtlTimeouts } from './timeouts.ts';
 
-const startMsMax = 15_000;
-const callMsMax = 12_000;
-const stopMsMax = 5000;
+const probeMs = 5000;
 /**
  * The maximum number of attempts to start etcd. A start can fail because another process takes a chosen port
  * before etcd listens on it.
@@ -59,10 +58,10 @@ export type GatewayReply =
 
 /** Runs etcdctl; throws if it fails. */
 export function etcdctl(...args: readonly string[]): string {
-  return execFileSync('etcdctl', args, {
+  return execFileSync('etcdctl', withCtlTimeouts(args), {
     env: { ...process.env, ETCDCTL_API: '3' },
     stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: callMsMax,
+    timeout: waitMsMax,
   }).toString();
 }
 
@@ -126,7 +125,7 @@ export class EtcdProcess {
       await etcd.end('SIGKILL');
       if (attempt === startsMax || !etcd.log.includes('address already in use')) {
         throw new Error(
-          `etcd in ${etcd.directory} ended, or was not healthy within ${startMsMax} ms:\n${etcd.log}`,
+          `etcd in ${etcd.directory} ended, or was not healthy within ${waitMsMax} ms:\n${etcd.log}`,
         );
       }
     }
@@ -137,9 +136,10 @@ export class EtcdProcess {
   }
 
   private async becomesHealthy(): Promise<boolean> {
-    const deadline = Date.now() + startMsMax;
+    const deadline = Date.now() + waitMsMax;
     while (Date.now() < deadline && this.isRunning) {
-      const health = await fetch(`${this.url}/health`, { signal: AbortSignal.timeout(1000) }).then(
+      // Each attempt is short, because another process may have taken the port and may never respond.
+      const health = await fetch(`${this.url}/health`, { signal: AbortSignal.timeout(probeMs) }).then(
         (response) => response.text(),
         () => '',
       );
@@ -156,7 +156,7 @@ export class EtcdProcess {
     body: string | null = null,
     headers: Readonly<Record<string, string>> = {},
   ): Promise<{ readonly status: number; readonly body: string }> {
-    const signal = AbortSignal.timeout(callMsMax);
+    const signal = AbortSignal.timeout(waitMsMax);
     const response = await fetch(`${this.url}${path}`, { method, body, headers: { ...headers }, signal });
     return { status: response.status, body: await response.text() };
   }
@@ -187,7 +187,7 @@ export class EtcdProcess {
     if (this.isRunning) {
       const exited = new Promise((resolve) => this.child.once('exit', resolve));
       this.child.kill(signal);
-      const killer = setTimeout(() => this.child.kill('SIGKILL'), stopMsMax);
+      const killer = setTimeout(() => this.child.kill('SIGKILL'), waitMsMax);
       await exited;
       clearTimeout(killer);
     }

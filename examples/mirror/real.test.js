@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 
-it('confd and metad follow changes on a real server', { timeout: 120_000 }, async () => {
+it('confd and metad follow changes on a real server', { timeout: 600_000 }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-example-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, maxRetries: 3 }));
   const start = (command, ...args) => {
@@ -13,7 +13,7 @@ it('confd and metad follow changes on a real server', { timeout: 120_000 }, asyn
     onTestFinished(() => child.kill('SIGKILL'));
   };
   const node = (path) => [process.execPath, join(import.meta.dirname, '..', path)];
-  const soon = (work) => vi.waitFor(work, 30_000);
+  const soon = (work) => vi.waitFor(work, 180_000);
   const url = 'http://127.0.0.1:23791';
   const server =
     spawnSync('etcd', ['--version']).status === 0 ? ['etcd'] : [...node('../bin/detcd.mjs'), 'serve'];

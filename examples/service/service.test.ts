@@ -19,7 +19,7 @@ simTest('keeping the keys in use does not', {
   seeds: 20,
 });
 
-test('the CLI finds the bug, shrinks it to two rotations and writes a timeline', { timeout: 120_000 }, () => {
+test('the CLI finds the bug, shrinks it to two rotations and writes a timeline', { timeout: 600_000 }, () => {
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-service-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   const bin = join(createRequire(import.meta.url).resolve('detcd/package.json'), '../bin/detcd.mjs');

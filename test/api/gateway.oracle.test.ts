@@ -32,6 +32,8 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
   let etcd: EtcdProcess;
   let grpc: GrpcSession;
   const proposed: ClientRequest[] = [];
+  /** The latest successful member_add. */
+  let added: { readonly call: Call; readonly id: string } | null = null;
 
   beforeAll(async () => {
     etcd = await EtcdProcess.start();
@@ -50,8 +52,16 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     expect(requestFromJson(request.kind, json), json).toEqual(request);
     if (path === undefined) return;
     const headers = token === undefined ? {} : { authorization: token };
-    if (request.kind === 'member_add') await earlyInASecond();
     const { status, body: text } = await etcd.request('POST', path, json, headers);
+    // etcd derives a member id from the URLs and the current second, so a duplicate add fails with "member
+    // exists" only within the same second. If that second has passed, repeat both adds.
+    if (error === 'memberExists' && text === errorToJson(errors.peerUrlExists) && added !== null) {
+      await etcd.call('cluster/member/remove', { ID: added.id });
+      await settle();
+      await send(added.call, token);
+      return send(call, token);
+    }
+    if (request.kind === 'member_add' && status === 200) added = { call, id: JSON.parse(text).member.ID };
     if (error !== undefined) {
       expect(text, `${path} ${json}`).toBe(errorToJson(errors[error]));
       expect(status, `${path} ${json}`).toBe(httpStatusOf(errors[error].code));
@@ -73,15 +83,6 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     await etcd.request('POST', '/v3/kv/put', '{"key":"Zm9v"}');
   }
 
-  /**
-   * Waits for the start of a second. etcd derives a member id from the URLs and the current second, so a
-   * duplicate add fails with "member exists" only within the same second.
-   */
-  async function earlyInASecond(): Promise<void> {
-    const passedMs = Date.now() % 1000;
-    if (passedMs > 500) await new Promise((resolve) => setTimeout(resolve, 1000 - passedMs));
-  }
-
   it('uses the same JSON for requests, responses and errors', async () => {
     for (const call of calls) await send(call);
     const login = { name: fromText('root'), password: fromText('<p>') };
@@ -90,7 +91,7 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     const token = response.kind === 'authenticate' ? response.authenticate.token : '';
     expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
     for (const call of rootCalls) await send(call, token);
-  }, 30_000);
+  });
 
   it('sends gRPC responses that re-encode to the same bytes', async () => {
     const reads = requestKinds.filter((kind) =>

@@ -143,7 +143,7 @@ describe.each(Object.entries(streams))('%s', (_name, streamOf) => {
     await expect(checkStream(streamOf(endless()), { charactersMax: 10 })).rejects.toThrow(
       'line 3: expected an end within 10 characters, found more',
     );
-    await vi.waitFor(() => expect(isClosed).toBe(true));
+    await expect.poll(() => isClosed).toBe(true);
   });
 });
 

@@ -25,7 +25,7 @@ describe.runIf(hasEtcd)('the same calls to detcd and to a real etcd', () => {
     process.stderr.write(`documented differences:\n${tally.differences.lines.join('\n')}\n`);
     expect(tally.calls).toBeGreaterThanOrEqual(callsMin);
     expect(tally.differences.unused, 'an unused rule could hide a real difference').toEqual([]);
-  }, 900_000);
+  });
 
   it('detect a member that misreports a deletion, and report a minimal sequence', async () => {
     const run = runDifferential({
@@ -39,7 +39,7 @@ describe.runIf(hasEtcd)('the same calls to detcd and to a real etcd', () => {
       },
     });
     await expect(run).rejects.toThrow(/after [23] steps[^]*put [^]*delete_range [^]*ours: [^]*theirs: /);
-  }, 300_000);
+  });
 });
 
 class Forgetful extends MemberSide {

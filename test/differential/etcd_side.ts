@@ -14,12 +14,7 @@ import { EtcdProcess } from '../etcd_process.ts';
 import { callOnce, openCall } from './grpc.ts';
 import { GrpcWatch } from './grpc_watch.ts';
 import { memberTimes, type Side, type WatchFeed } from './side.ts';
-
-const readyMsMax = 15_000;
-/**
- * The timeout for one call. It is longer than etcd's own request timeout, so that etcd's error arrives first.
- */
-const callMsMax = 20_000;
+import { waitMsMax } from '../timeouts.ts';
 
 const args = [
   '--bcrypt-cost=4',
@@ -42,13 +37,13 @@ export class EtcdSide implements Side {
   /** Starts etcd on an empty directory and waits until it is ready. */
   static async start(): Promise<EtcdSide> {
     const side = new EtcdSide(await EtcdProcess.start({ args }));
-    const deadline = Date.now() + readyMsMax;
+    const deadline = Date.now() + waitMsMax;
     while (Date.now() < deadline) {
       if (await side.isReady()) return side;
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
     await side.stop();
-    throw new Error(`etcd was not ready within ${readyMsMax} ms`);
+    throw new Error(`etcd was not ready within ${waitMsMax} ms`);
   }
 
   /**
@@ -100,7 +95,7 @@ export class EtcdSide implements Side {
       ...(token === undefined ? {} : { authorization: token }),
     };
     return new Promise((resolve, reject) => {
-      const options = { method, agent: this.agent, headers, timeout: callMsMax };
+      const options = { method, agent: this.agent, headers, timeout: waitMsMax };
       const sent = httpRequest(this.etcd.url + path, options, (response) => {
         const chunks: Buffer[] = [];
         response.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -109,7 +104,7 @@ export class EtcdSide implements Side {
           resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }),
         );
       });
-      sent.on('timeout', () => sent.destroy(new Error(`${path}: no response within ${callMsMax} ms`)));
+      sent.on('timeout', () => sent.destroy(new Error(`${path}: no response within ${waitMsMax} ms`)));
       sent.on('error', reject);
       sent.end(body);
     });

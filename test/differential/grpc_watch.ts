@@ -3,12 +3,7 @@ import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
 import { decodeWatchResponse, encodeWatchRequest } from '../../core/api/wire.ts';
 import { frameOf, Frames } from './grpc.ts';
 import type { WatchFeed } from './side.ts';
-
-/**
- * How long to wait for etcd to deliver the watch events that detcd has already delivered. etcd catches up
- * lagging watchers every 100 ms.
- */
-const timeoutMs = 3000;
+import { waitMsMax } from '../timeouts.ts';
 
 /** A watch stream over gRPC. */
 export class GrpcWatch implements WatchFeed {
@@ -39,7 +34,7 @@ export class GrpcWatch implements WatchFeed {
         this.wake = null;
         resolve();
       };
-      const timer = setTimeout(end, timeoutMs);
+      const timer = setTimeout(end, waitMsMax);
       this.wake = () => {
         if (condition()) end();
       };

@@ -11,9 +11,9 @@ export interface Search {
   readonly runs: number;
 }
 
-/** Time limits for shrinking: first by fast-check, then by removing steps. */
-const shrinkMsMax = 30_000;
-const leaveOutMsMax = 60_000;
+/** The most sequences to try while shrinking: first by fast-check, then by removing steps. */
+const shrinkAttemptsMax = 100;
+const leaveOutAttemptsMax = 200;
 
 interface Counterexample {
   readonly steps: readonly Step[];
@@ -43,13 +43,12 @@ export async function expectNoDifference(
   sequences: fc.Arbitrary<readonly Step[]>,
 ): Promise<void> {
   const { pairs, tally, seed, runs } = search;
-  let deadline = Infinity;
+  let attempts = 0;
   const smallest: { found: Counterexample | null } = { found: null };
   const property = fc.asyncProperty(sequences, async (steps) => {
-    if (Date.now() > deadline) return true;
+    if (smallest.found !== null && ++attempts > shrinkAttemptsMax) return true;
     const mismatch = await compareFresh(pairs, tally, steps);
     if (mismatch === null) return true;
-    if (deadline === Infinity) deadline = Date.now() + shrinkMsMax;
     // Steps after the mismatch are irrelevant.
     smallest.found = { steps: steps.slice(0, mismatch.step + 1), mismatch };
     return false;
@@ -60,7 +59,7 @@ export async function expectNoDifference(
     if (errorInstance instanceof Error) throw errorInstance;
     return;
   }
-  const minimal = await withoutIdleSteps(search, found, Date.now() + leaveOutMsMax);
+  const minimal = await withoutIdleSteps(search, found);
   throw new Error(await formatReport(search, minimal));
 }
 
@@ -68,14 +67,11 @@ export async function expectNoDifference(
  * Removes steps that the mismatch does not need, first in large chunks and then one by one. fast-check only
  * simplifies steps.
  */
-async function withoutIdleSteps(
-  { pairs, tally }: Search,
-  found: Counterexample,
-  deadline: number,
-): Promise<Counterexample> {
+async function withoutIdleSteps({ pairs, tally }: Search, found: Counterexample): Promise<Counterexample> {
   let smallest = found;
+  let attempts = 0;
   for (let size = found.steps.length >> 1; size > 0; size >>= 1) {
-    for (let end = smallest.steps.length - 1; end > 0 && Date.now() < deadline; end -= size) {
+    for (let end = smallest.steps.length - 1; end > 0 && attempts++ < leaveOutAttemptsMax; end -= size) {
       // Keep the last step, which shows the mismatch.
       const start = Math.max(0, end - size);
       const steps = smallest.steps.toSpliced(start, end - start);

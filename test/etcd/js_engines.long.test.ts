@@ -13,7 +13,7 @@ describe.each(engines)('$name', (engine) => {
     'it is installed into a temporary folder if npm reaches a registry that has it',
   );
 
-  it.runIf(present)('computes the pinned digests of every scenario', { timeout: 300_000 }, () => {
+  it.runIf(present)('computes the pinned digests of every scenario', () => {
     expect(binary, `${engine.package} could not be installed`).not.toBeNull();
     expect(existsSync(compiled), 'run npm run build first: the engines run the compiled code').toBe(true);
     if (binary !== null) expect(differences(digestsWith(binary), pinnedDigests())).toEqual([]);

@@ -18,6 +18,7 @@ import { readResults } from '../../sim/api/swarm_results.ts';
 import { bin, detcdIn } from '../cli/run_here.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
 import { root } from '../tidy/sources.ts';
+import { waitMsMax } from '../timeouts.ts';
 
 interface TestFile {
   /** The body of the check. It can use `seed`, `crashes` and `isWorker`. */
@@ -73,7 +74,7 @@ function runIn(folder: string, env: Record<string, string>, args = ['a.test.mjs'
     cwd: folder,
     encoding: 'utf8',
     env: { ...environment, ...env },
-    timeout: 150_000,
+    timeout: waitMsMax,
   });
   const log = existsSync(join(folder, 'threads.log'))
     ? readFileSync(join(folder, 'threads.log'), 'utf8')
@@ -201,11 +202,11 @@ it.skipIf(process.platform === 'win32')(
     const group = -(child.pid as number);
     let output = '';
     child.stderr.on('data', (text) => (output += String(text)));
-    await vi.waitFor(() => expect(output).toMatch(/ \d+ seeds, 2 jobs/), { timeout: 120_000, interval: 100 });
+    await expect.poll(() => output).toMatch(/ \d+ seeds, 2 jobs/);
     const exited = once(child, 'exit');
     process.kill(group, 'SIGINT');
     await exited;
-    await vi.waitFor(() => expect(() => process.kill(group, 0)).toThrow('ESRCH'), { timeout: 30_000 });
+    await vi.waitFor(() => expect(() => process.kill(group, 0)).toThrow('ESRCH'), waitMsMax);
     expect(resultsOf(folder).length).toBeGreaterThanOrEqual(Number(/(\d+) seeds, 2 jobs/.exec(output)?.[1]));
     expect(readFileSync(join(folder, 'runs/index.html'), 'utf8')).toContain('results.jsonl');
     const { length } = resultsOf(folder);
@@ -219,7 +220,7 @@ it.skipIf(process.platform === 'win32')('Ctrl+C keeps what `detcd shrink` has ac
     check: 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000); return crashes < 2',
   });
   const child = spawn(process.execPath, [bin, 'shrink', 'a.test.mjs', '--out', 'out'], { cwd: folder });
-  await vi.waitUntil(() => existsSync(join(folder, 'out/report.html')), { timeout: 120_000, interval: 20 });
+  await expect.poll(() => existsSync(join(folder, 'out/report.html'))).toBe(true);
   child.kill('SIGINT');
   expect(await once(child, 'exit')).toEqual([null, 'SIGINT']);
   expect(detcdIn(folder, 'replay', 'out/trace.detcd', '--scenario', 'a.test.mjs').out).toContain('identical');

@@ -30,6 +30,7 @@ import { type ClusterMember, eventually, type Program, withCluster } from '../se
 import { withDetcd } from '../serve/server/in_process_detcd.ts';
 import { runs } from '../runs.ts';
 import { testSeed } from '../seed.ts';
+import { waitMsMax } from '../timeouts.ts';
 
 // --- Generating requests
 
@@ -217,7 +218,7 @@ async function queuedWatchResponses(url: string): Promise<readonly unknown[]> {
 }
 
 describe.skipIf(!hasEtcd)('a watch stream', () => {
-  it('continues after no-op requests, as in a real etcd 3.4', { timeout: 60_000 }, async () => {
+  it('continues after no-op requests, as in a real etcd 3.4', async () => {
     const theirs = await withEtcd({}, ({ url }) => queuedWatchResponses(url));
     expect(theirs.length).toBeGreaterThan(5);
     expect(await withDetcd({}, ({ url }) => queuedWatchResponses(url))).toEqual(theirs);
@@ -258,10 +259,10 @@ class AgreementChecker {
     return (decodeResponse(kind, body) as unknown as Record<string, Record<string, unknown>>)[kind] ?? {};
   }
 
-  /** Resolves when all members have the same state. Rejects with the differences after 8 s. */
+  /** Resolves when all members have the same state. Rejects with the differences on a timeout. */
   async agree(): Promise<void> {
     let states: readonly string[] = [];
-    for (const deadline = Date.now() + 8000; Date.now() < deadline;) {
+    for (const deadline = Date.now() + waitMsMax; Date.now() < deadline;) {
       states = await Promise.all(this.members.map((_member, i) => this.state(i)));
       if (new Set(states).size === 1) return;
       await new Promise((resolve) => setTimeout(resolve, 50));
@@ -365,7 +366,7 @@ describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
     },
   );
 
-  it('a member can be added at an unreachable address', { timeout: 240_000 }, async () => {
+  it('a member can be added at an unreachable address', async () => {
     await withCluster(['etcd', 'etcd', 'detcd'], {}, async ({ members }) => {
       const checker = new AgreementChecker(members);
       for (const [via, url] of ['http://[fe80::1%25eth0]:2380', 'http://n4:99999', 'unix://n4:1'].entries()) {
@@ -384,7 +385,7 @@ describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
     });
   });
 
-  it('passwords and permissions are the same on all members', { timeout: 240_000 }, async () => {
+  it('passwords and permissions are the same on all members', async () => {
     await withCluster(['etcd', 'etcd', 'detcd'], { args: ['--bcrypt-cost=4'] }, async (cluster) => {
       const checker = new AgreementChecker(cluster.members);
       const root = text('root');

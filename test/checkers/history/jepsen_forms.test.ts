@@ -307,4 +307,4 @@ it('the long fork check scales linearly with the number of reads', () => {
   expect(check(lines).verdict).toBe('passed');
   // Performance regression test: this once took 30 s, because each read copied all earlier reads.
   expect(process.cpuUsage(start).user).toBeLessThan(6e6);
-}, 60_000);
+});

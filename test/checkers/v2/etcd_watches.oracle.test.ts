@@ -3,6 +3,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
+import { waitUntil } from '../../timeouts.ts';
 
 type Line = Record<string, unknown>;
 type Body = {
@@ -12,8 +13,6 @@ type Body = {
 };
 
 /** How long to wait after the last change for all watch events to arrive. */
-const settleMs = 1500;
-const wallMsMax = 60_000;
 
 /** Records the clients and watchers of a real etcd in the v2 history format. */
 class Recorder {
@@ -107,6 +106,21 @@ class Recorder {
     return Number(response.headers.get('x-etcd-index'));
   }
 
+  /** Waits until etcd has registered every watch, which it shows by sending the headers. */
+  untilWatching(): Promise<void> {
+    return waitUntil('the watches start', () =>
+      this.lines.every((line) => line['type'] !== 'watch' || 'etcdIndex' in line),
+    );
+  }
+
+  /** Waits until every key with a TTL has expired. Directory listings omit the hidden key. */
+  async untilExpired(): Promise<void> {
+    for (const path of ['/?recursive=true', '/d/_z'])
+      await expect
+        .poll(async () => (await this.etcd.request('GET', `/v2/keys${path}`)).body)
+        .not.toContain('"expiration"');
+  }
+
   stop(): void {
     this.end.abort();
   }
@@ -128,7 +142,7 @@ async function record(etcd: EtcdProcess, seed: number): Promise<readonly Line[]>
     recorder.watch('/d/x', { stream: 'true' }),
     recorder.watch('/a', {}),
   ];
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  await recorder.untilWatching();
   for (let round = 0; round < 4; round++) {
     await Promise.all(['c1', 'c2', 'c3'].map((client) => recorder.change(draw, `${client}.${round}`, 15)));
     const since = Math.max(1, recorder.lastIndex - draw(20));
@@ -138,10 +152,17 @@ async function record(etcd: EtcdProcess, seed: number): Promise<readonly Line[]>
       }
     }
   }
-  await new Promise((resolve) => setTimeout(resolve, settleMs));
+  await recorder.untilWatching();
+  await recorder.untilExpired();
+  const history = (): Line[] => [
+    { type: 'recipe', recipe: 'v2', settled: recorder.lastIndex },
+    ...recorder.lines,
+  ];
+  // The checker reports events that are still on their way as missing.
+  await expect.poll(() => verdictOf(history()).violations, { interval: 200 }).toEqual([]);
   recorder.stop();
   await Promise.all(watching);
-  return [{ type: 'recipe', recipe: 'v2', settled: recorder.lastIndex }, ...recorder.lines];
+  return history();
 }
 
 const verdictOf = (lines: readonly Line[]) =>
@@ -150,62 +171,53 @@ const verdictOf = (lines: readonly Line[]) =>
   });
 
 describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
-  it(
-    'are accepted, and rejected with one event removed',
-    async () => {
-      const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
-      try {
-        const lines = await record(etcd, 7);
-        const { violations, verdict } = verdictOf(lines);
-        expect(
-          violations.map((each) => [each.message, ...each.details.map((line) => line.message)].join('\n')),
-        ).toEqual([]);
-        expect(verdict).toBe('passed');
-        const root = lines.find(({ type, key }) => type === 'watch' && key === '/') as Line;
-        const events = root['events'] as Line[];
-        expect(events.length).toBeGreaterThan(50);
-        const at = events.findIndex(({ action }, index) => index > 20 && action === 'set');
-        const mutated = { ...root, events: events.toSpliced(at, 1) };
-        const found = verdictOf(lines.map((line) => (line === root ? mutated : line)));
-        expect(found.violations.map(({ id }) => id)).toContain('v2-watch/reliable');
-      } finally {
-        await etcd.end();
-      }
-    },
-    wallMsMax,
-  );
+  it('are accepted, and rejected with one event removed', async () => {
+    const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
+    try {
+      const lines = await record(etcd, 7);
+      const { violations, verdict } = verdictOf(lines);
+      expect(
+        violations.map((each) => [each.message, ...each.details.map((line) => line.message)].join('\n')),
+      ).toEqual([]);
+      expect(verdict).toBe('passed');
+      const root = lines.find(({ type, key }) => type === 'watch' && key === '/') as Line;
+      const events = root['events'] as Line[];
+      expect(events.length).toBeGreaterThan(50);
+      const at = events.findIndex(({ action }, index) => index > 20 && action === 'set');
+      const mutated = { ...root, events: events.toSpliced(at, 1) };
+      const found = verdictOf(lines.map((line) => (line === root ? mutated : line)));
+      expect(found.violations.map(({ id }) => id)).toContain('v2-watch/reliable');
+    } finally {
+      await etcd.end();
+    }
+  });
 
-  it(
-    'fail with 401 exactly when the index leaves the window of 1,000 events',
-    async () => {
-      const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
-      try {
-        const filler = new Recorder(etcd);
-        await Promise.all(Array.from({ length: 10 }, (_, at) => filler.change(drawFrom(at), `f${at}`, 250)));
-        // Wait until all TTLs have elapsed.
-        await new Promise((resolve) => setTimeout(resolve, 2500));
-        const index = await filler.currentIndex();
-        expect(index).toBeGreaterThan(1000);
-        const recorder = new Recorder(etcd);
-        const requested = [index - 1000, index - 999].map((waitIndex) =>
-          recorder.watch('/', { recursive: 'true', waitIndex: String(waitIndex) }),
-        );
-        await Promise.all(requested);
-        const watches = recorder.lines.map(({ error }) => error);
-        expect(watches).toEqual([401, undefined]);
-        const head = { type: 'recipe', recipe: 'v2' };
-        const checks = (lines: readonly Line[]): string[] =>
-          verdictOf([head, ...lines])
-            .violations.map(({ id }) => id)
-            .filter((check) => check === 'v2-watch/history-window');
-        expect(checks(recorder.lines)).toEqual([]);
-        const [refused, received] = recorder.lines as [Line, Line];
-        expect(checks([{ ...refused, waitIndex: index - 999 }, received])).toHaveLength(1);
-        expect(checks([refused, { ...received, waitIndex: index - 1000 }])).toHaveLength(1);
-      } finally {
-        await etcd.end();
-      }
-    },
-    wallMsMax,
-  );
+  it('fail with 401 exactly when the index leaves the window of 1,000 events', async () => {
+    const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
+    try {
+      const filler = new Recorder(etcd);
+      await Promise.all(Array.from({ length: 10 }, (_, at) => filler.change(drawFrom(at), `f${at}`, 250)));
+      await filler.untilExpired();
+      const index = await filler.currentIndex();
+      expect(index).toBeGreaterThan(1000);
+      const recorder = new Recorder(etcd);
+      const requested = [index - 1000, index - 999].map((waitIndex) =>
+        recorder.watch('/', { recursive: 'true', waitIndex: String(waitIndex) }),
+      );
+      await Promise.all(requested);
+      const watches = recorder.lines.map(({ error }) => error);
+      expect(watches).toEqual([401, undefined]);
+      const head = { type: 'recipe', recipe: 'v2' };
+      const checks = (lines: readonly Line[]): string[] =>
+        verdictOf([head, ...lines])
+          .violations.map(({ id }) => id)
+          .filter((check) => check === 'v2-watch/history-window');
+      expect(checks(recorder.lines)).toEqual([]);
+      const [refused, received] = recorder.lines as [Line, Line];
+      expect(checks([{ ...refused, waitIndex: index - 999 }, received])).toHaveLength(1);
+      expect(checks([refused, { ...received, waitIndex: index - 1000 }])).toHaveLength(1);
+    } finally {
+      await etcd.end();
+    }
+  });
 });

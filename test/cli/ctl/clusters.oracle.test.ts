@@ -19,14 +19,6 @@ import { BackgroundCommand, programs, runInProcess, runWith, scriptedIo } from '
 
 type Server = EtcdProcess | InProcessDetcd;
 
-const atMost = async (ms: number, isThere: () => Promise<boolean>): Promise<void> => {
-  const deadline = Date.now() + ms;
-  while (!(await isThere())) {
-    if (Date.now() > deadline) throw new Error('timed out');
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-};
-
 async function pairs(url: string, prefix: string): Promise<string> {
   return (await runInProcess([`--endpoints=${url}`, 'get', '--prefix', prefix])).out;
 }
@@ -65,15 +57,12 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
           for (const i of [1, 2, 3]) await runInProcess([from, 'put', `${rest}${i}`, `before ${i}`]);
           await runInProcess([from, 'put', 'other', 'stays']);
           const mirror = new BackgroundCommand(program, [from, 'make-mirror', ...flags, destination.url]);
-          await atMost(10_000, async () => (await pairs(destination.url, prefix)).includes('before 3'));
-          // Sleep to give the mirror time to start its watch, because the test cannot observe when that
-          // happens.
-          await new Promise((resolve) => setTimeout(resolve, 300));
+          await expect.poll(() => pairs(destination.url, prefix)).toContain('before 3');
           await runInProcess([from, 'txn'], {
             input: `\nput ${rest}1 after\nput ${rest}4 new\ndel ${rest}2\n\n\n`,
           });
           await runInProcess([from, 'put', `${rest}9`, 'last']);
-          await atMost(10_000, async () => (await pairs(destination.url, prefix)).includes('last'));
+          await expect.poll(() => pairs(destination.url, prefix)).toContain('last');
           await mirror.end('SIGTERM');
           results.push([mirror.out, mirror.err, await pairs(destination.url, '')]);
         }
@@ -126,7 +115,7 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
       expect(out).toContain(' 10000 / 10000  100.00%');
     }
     expect(results[1]).toBe(results[0]);
-  }, 240_000);
+  });
 
   it('check whether a cluster keeps up', async () => {
     for (const { url } of servers) {

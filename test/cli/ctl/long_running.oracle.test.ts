@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { InProcessDetcd, withDetcd } from '../../serve/server/in_process_detcd.ts';
-import { runEtcdctl } from '../../serve/server/etcdctl.ts';
+import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
 import {
   type CommandInput,
   BackgroundCommand,
@@ -12,6 +12,7 @@ import {
   runInProcess,
   runWith,
 } from './programs.ts';
+import { waitMsMax, waitUntil } from '../../timeouts.ts';
 
 type Server = EtcdProcess | InProcessDetcd;
 
@@ -40,31 +41,44 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
 
   /**
    * Starts a watch, runs `puts` once it is active and stops it when it prints `until`. Returns the output
-   * since it became active.
+   * in between. `ready` has one key for each watch that the command starts.
    */
   async function meanwhile(
     program: Program,
     args: readonly string[],
     puts: readonly (readonly string[])[],
     until: string,
-    given: CommandInput & { readonly ready: string },
+    given: CommandInput & { readonly ready: readonly string[] },
   ): Promise<string> {
     const [at] = args as [string];
     const command = new BackgroundCommand(program, args, given);
-    // A watch prints nothing when it starts, so write until it reports an event.
-    for (let tries = 0; command.out === '' && tries < 100; tries++) {
-      await runEtcdctl([at, 'put', given.ready, 'ready']);
-      await new Promise((resolve) => setTimeout(resolve, 100));
+    /** Returns the position of a value, plain or in base64, in the output after `start`. */
+    const find = (value: string, start: number): number =>
+      Math.max(command.out.indexOf(value, start), command.out.indexOf(btoa(value), start));
+    let from = 0;
+    for (const key of given.ready) {
+      // A watch prints nothing when it starts, so write until it reports an event.
+      await waitUntil(`the watch on ${key}`, async () => {
+        await runEtcdctl([at, 'put', key, 'probe']);
+        return find('probe', from) >= 0;
+      });
+      // Events arrive in order, so no probe follows this marker. The deletion resets the key's version.
+      await runEtcdctl([at, 'del', key]);
+      await runEtcdctl([at, 'put', key, 'marker']);
+      await waitUntil('the marker', () => find('marker', from + 1) >= 0);
+      from = find('marker', from + 1);
     }
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    const from = command.out.length;
     for (const commandArgs of puts) {
+      const { length } = command.out;
       const { status } = await runEtcdctl([at, ...commandArgs]);
       expect(status).toBe(0);
+      // Two watches print independently, so let each event appear before causing the next.
+      await waitUntil('the event', () => command.out.length > length);
     }
     await command.prints(until);
     await command.end('SIGTERM');
-    return command.out.slice(from) + command.err;
+    // The signal may have cut off what follows `until`.
+    return command.out.slice(from, command.out.indexOf(until, from) + until.length) + command.err;
   }
 
   for (const form of ['simple', 'fields', 'json']) {
@@ -81,7 +95,7 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
             ['put', 'w/last', 'zz'],
           ],
           form === 'json' ? 'eno=' : 'zz',
-          { ready: 'w/ready' },
+          { ready: ['w/ready'] },
         );
         expect(output.length).toBeGreaterThan(50);
         return output.replace(/((?:_id|ID|evision)"? ?: ?)\d+/g, '$1N');
@@ -95,13 +109,13 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
       const script = 'echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE';
       const puts = [['put', 'x', 'new\tvalue']];
       const args = [at, 'watch', '--', 'sh', '-c', script];
-      return meanwhile(program, args, puts, 'value"', { env, ready: 'x' });
+      return meanwhile(program, args, puts, 'value"', { env, ready: ['x'] });
     });
   });
 
   it('reads watch commands from stdin', async () => {
     await all((program, _, at) => {
-      const given = { input: 'watch i\nnonsense\nwatch "j k" --prefix\n', ready: 'i' };
+      const given = { input: 'watch i\nnonsense\nwatch "j k" --prefix\n', ready: ['i', 'j k'] };
       const puts = [
         ['put', 'i', '1'],
         ['put', 'j kl', '2'],
@@ -223,10 +237,15 @@ describe.runIf(hasEtcd)('long-running and file commands', () => {
         `${errors.join('\n')}\n`,
       ]);
     }
-    const [health, ours] = await Promise.all([
-      runEtcdctl([both, '--command-timeout=500ms', 'endpoint', 'health']),
-      runInProcess([both, '--command-timeout=500ms', 'endpoint', 'health']),
-    ]);
+    // The dead endpoint takes the whole timeout, and a busy machine can make the live one miss it too.
+    const healthBy = async (program: Program): Promise<CommandResult> => {
+      for (let ms = 500; ; ms *= 4) {
+        const result = await runWith(program, [both, `--command-timeout=${ms}ms`, 'endpoint', 'health']);
+        if (result.err.includes('is healthy') || 4 * ms > waitMsMax) return result;
+      }
+    };
+    const [health, ours] = await Promise.all([healthBy('etcdctl'), healthBy('detcd ctl')]);
+    expect(health.err).toContain('is healthy');
     const without = (text: string): readonly string[] =>
       text
         .replace(/took = .*/g, 'took')

@@ -5,11 +5,10 @@ import type { CtlIo } from '../../../cli/ctl/command.ts';
 import { runCtl } from '../../../cli/ctl/run_ctl.ts';
 import { bin } from '../run_here.ts';
 import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
+import { waitMsMax, withCtlTimeouts } from '../../timeouts.ts';
 
 export type Program = 'etcdctl' | 'detcd ctl';
 export const programs: readonly Program[] = ['etcdctl', 'detcd ctl'];
-
-const waitMsMax = 20_000;
 
 export interface CommandInput {
   readonly input?: string;
@@ -40,7 +39,7 @@ export async function runInProcess(
   given: CommandInput = {},
 ): Promise<CommandResult> {
   const [out, err]: [string[], string[]] = [[], []];
-  const status = await runCtl(args, scriptedIo(given, out, err));
+  const status = await runCtl(withCtlTimeouts(args), scriptedIo(given, out, err));
   return { status, out: out.join(''), err: err.join('') };
 }
 
@@ -64,8 +63,8 @@ export class BackgroundCommand {
     const stdio = ['pipe', 'pipe', 'pipe'] as const;
     this.child =
       program === 'etcdctl'
-        ? spawn('etcdctl', [...args], { env, stdio: [...stdio] })
-        : spawn(process.execPath, [bin, 'ctl', ...args], { env, stdio: [...stdio] });
+        ? spawn('etcdctl', withCtlTimeouts(args), { env, stdio: [...stdio] })
+        : spawn(process.execPath, [bin, 'ctl', ...withCtlTimeouts(args)], { env, stdio: [...stdio] });
     this.ended = new Promise((resolve) =>
       this.child.once('close', (code, signal) => resolve(code ?? (signal === null ? -1 : -2))),
     );

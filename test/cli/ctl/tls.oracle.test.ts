@@ -12,8 +12,10 @@ import { InProcessDetcd, flagsOf } from '../../serve/server/in_process_detcd.ts'
 import type { CommandResult } from '../../serve/server/etcdctl.ts';
 import { BackgroundCommand, type Program, programs, runInProcess, runWith } from './programs.ts';
 import { freePort } from '../../free_port.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
-const startMsMax = 10_000;
+/** For commands whose TLS handshake fails. Both programs retry it until the command times out. */
+const briefly = '--command-timeout=1s';
 const root = scratchDirectory();
 const file = (name: string): string => join(root, name);
 const given = [`--cert-file=${file('server.pem')}`, `--key-file=${file('server.key')}`];
@@ -45,8 +47,8 @@ async function startEtcd(args: readonly string[]): Promise<Server> {
     await ended;
     guard.kill('SIGKILL');
   };
-  const deadline = Date.now() + startMsMax;
-  const probe = [`--endpoints=${url}`, ca, ...as('root'), 'endpoint', 'health'];
+  const deadline = Date.now() + waitMsMax;
+  const probe = [`--endpoints=${url}`, '--command-timeout=5s', ca, ...as('root'), 'endpoint', 'health'];
   while ((await runWith('etcdctl', [...probe, '--insecure-skip-tls-verify'])).status !== 0) {
     if (Date.now() > deadline || child.exitCode !== null) {
       await end();
@@ -90,7 +92,7 @@ async function compare(
       const probe = async (program: Program): Promise<unknown> => {
         const address = line.includes('--no-scheme') ? url.replace('https://', '') : url;
         const args = line.filter((word) => word !== '--no-scheme');
-        return summarize(await runWith(program, [`--endpoints=${address}`, '--command-timeout=1s', ...args]));
+        return summarize(await runWith(program, [`--endpoints=${address}`, ...args]));
       };
       for (const program of programs) results.push(await probe(program));
     }
@@ -117,10 +119,10 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
         ['--insecure-transport=false', '--insecure-skip-tls-verify', ...put, '--no-scheme'],
         [ca, '--insecure-transport=false', ...put, '--no-scheme'],
         // These fail: no CA, the wrong CA, no TLS, and no CA again.
-        put,
-        [`--cacert=${file('ann.pem')}`, ...put],
-        [...put, '--no-scheme'],
-        ['--insecure-transport=false', ...put, '--no-scheme'],
+        [briefly, ...put],
+        [briefly, `--cacert=${file('ann.pem')}`, ...put],
+        [briefly, ...put, '--no-scheme'],
+        [briefly, '--insecure-transport=false', ...put, '--no-scheme'],
       ]);
       expect(outcomes).toEqual([done, done, done, done, done, failed, failed, failed, failed]);
       // Also run `detcd ctl` as a child process, to catch any warning that a library prints to stderr.
@@ -135,7 +137,7 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
     await withBoth([...given, trusted], async (servers) => {
       const outcomes = await compare(servers, [
         [ca, ...as('ann'), 'put', 'a', '1'],
-        [ca, 'put', 'a', '1'],
+        [briefly, ca, 'put', 'a', '1'],
       ]);
       expect(outcomes).toEqual([done, failed]);
     });
@@ -149,7 +151,7 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
       ];
       const outcomes = await compare(servers, [
         [...asAnn, 'put', 'a', '1'],
-        [ca, 'put', 'a', '1'],
+        [briefly, ca, 'put', 'a', '1'],
         [ca, `--cert=${file('ann.pem')}`, `--key=${file('root.key')}`, 'put', 'a', '1'],
         [ca, `--cert=${file('ann.pem')}`, 'put', 'a', '1'],
       ]);
@@ -187,7 +189,7 @@ describe.runIf(hasEtcd)('TLS of detcd ctl and etcdctl', () => {
       const outcomes = await compare(servers, [
         ['--insecure-skip-tls-verify', '--insecure-transport=false', 'put', 'a', '1'],
         ['--insecure-skip-tls-verify', '--insecure-transport=false', 'get', 'a', '--no-scheme'],
-        ['put', 'a', '1'],
+        [briefly, 'put', 'a', '1'],
       ]);
       expect(outcomes).toEqual([done, [0, 'a\n1\n'], failed]);
       // This matches etcdctl 3.5. Version 3.4 ignores the flag without --insecure-transport=false.

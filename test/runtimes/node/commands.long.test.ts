@@ -122,40 +122,34 @@ it('a finished run is not retained in memory', () => {
   expect(status, stdout).toBe(0);
 });
 
-it(
-  'a debugger can pause in the program and read its source, without changing the run',
-  { timeout: 60_000 },
-  async () => {
-    const folder = project({
-      ...alone('a.ts'),
-      'a.ts': 'setTimeout((): void => {\n  debugger;\n  console.log(Date.now());\n}, 10);',
+it('a debugger can pause in the program and read its source, without changing the run', async () => {
+  const folder = project({
+    ...alone('a.ts'),
+    'a.ts': 'setTimeout((): void => {\n  debugger;\n  console.log(Date.now());\n}, 10);',
+  });
+  detcdIn(folder, 'run', 'run.mjs', '--out', 'out');
+  const child = spawn(
+    process.execPath,
+    [bin, 'replay', 'out/trace.detcd', '--scenario', 'run.mjs', '--inspect'],
+    { cwd: folder, env: { DETCD_INSPECT: '0' } },
+  );
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const ended = once(child, 'exit');
+  const socket = new WebSocket(/ws:\S+/.exec(String(await once(child.stderr, 'data')))?.[0] ?? '');
+  await once(socket, 'open');
+  for (const method of ['Debugger.enable', 'Runtime.runIfWaitingForDebugger'])
+    socket.send(JSON.stringify({ id: 1, method }));
+  const maps = new Map<string, string>();
+  for await (const [{ data }] of on(socket, 'message')) {
+    const { method, params } = JSON.parse(data);
+    if (method === 'Debugger.scriptParsed') maps.set(params.scriptId, params.sourceMapURL);
+    if (method !== 'Debugger.paused') continue;
+    expect(await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json()).toMatchObject({
+      sources: [join(realpathSync(folder), 'a.ts')],
+      sourcesContent: [expect.stringContaining('(): void')],
     });
-    detcdIn(folder, 'run', 'run.mjs', '--out', 'out');
-    const child = spawn(
-      process.execPath,
-      [bin, 'replay', 'out/trace.detcd', '--scenario', 'run.mjs', '--inspect'],
-      { cwd: folder, env: { DETCD_INSPECT: '0' } },
-    );
-    onTestFinished(() => void child.kill('SIGKILL'));
-    const ended = once(child, 'exit');
-    const socket = new WebSocket(/ws:\S+/.exec(String(await once(child.stderr, 'data')))?.[0] ?? '');
-    await once(socket, 'open');
-    for (const method of ['Debugger.enable', 'Runtime.runIfWaitingForDebugger'])
-      socket.send(JSON.stringify({ id: 1, method }));
-    const maps = new Map<string, string>();
-    for await (const [{ data }] of on(socket, 'message')) {
-      const { method, params } = JSON.parse(data);
-      if (method === 'Debugger.scriptParsed') maps.set(params.scriptId, params.sourceMapURL);
-      if (method !== 'Debugger.paused') continue;
-      expect(
-        await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json(),
-      ).toMatchObject({
-        sources: [join(realpathSync(folder), 'a.ts')],
-        sourcesContent: [expect.stringContaining('(): void')],
-      });
-      break;
-    }
-    socket.send(JSON.stringify({ id: 2, method: 'Debugger.resume' }));
-    expect(await ended).toEqual([0, null]);
-  },
-);
+    break;
+  }
+  socket.send(JSON.stringify({ id: 2, method: 'Debugger.resume' }));
+  expect(await ended).toEqual([0, null]);
+});

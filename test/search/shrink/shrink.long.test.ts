@@ -70,7 +70,7 @@ const everyKind: readonly FaultAction[] = [
 ];
 
 // Each test performs many runs, which is slow on a busy machine.
-describe('a failing run', { timeout: 120_000 }, () => {
+describe('a failing run', () => {
   it('becomes small, keeps its violation, and replays', () => {
     // Shrink towards this particular check, because the run's first violation occurs without any fault.
     const check = 'raft/durable-state';

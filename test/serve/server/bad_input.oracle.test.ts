@@ -9,24 +9,25 @@ import { serve } from '../../../core/serve/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
 import { InProcessDetcd, flagsOf } from './in_process_detcd.ts';
 import { freePort } from '../../free_port.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 /** Makes one unary call with a raw message. */
 function call(client: Client, path: string, message: Uint8Array): Promise<string> {
   const same = (value: Buffer): Buffer => value;
   return new Promise((resolve) => {
-    const deadline = Date.now() + 10_000;
+    const deadline = Date.now() + waitMsMax;
     client.makeUnaryRequest(path, same, same, Buffer.from(message), new Metadata(), { deadline }, (error) =>
       resolve(error === null ? 'ok' : `${error.code} ${error.details}`),
     );
   });
 }
 
-/** Sends raw bytes and returns everything received until the connection closes. */
-function sendRaw(port: number, bytes: string): Promise<string> {
+/** Sends raw bytes and returns everything received until the connection closes or goes idle. */
+function sendRaw(port: number, bytes: string, idleMs = waitMsMax): Promise<string> {
   return new Promise((resolve) => {
     let received = '';
     const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
-    socket.setTimeout(3000, () => socket.destroy());
+    socket.setTimeout(idleMs, () => socket.destroy());
     socket.on('data', (data) => void (received += data.toString('latin1')));
     socket.on('error', () => undefined);
     socket.on('close', () => resolve(received));
@@ -64,7 +65,7 @@ describe('bad input to a running member', () => {
     expect(await sendRaw(detcd.port, 'nonsense\r\n\r\n')).toContain('400 Bad Request');
     // An incomplete HTTP/2 preface must not make the server spin.
     const used = process.cpuUsage();
-    await sendRaw(detcd.port, 'PRI * HT');
+    await sendRaw(detcd.port, 'PRI * HT', 3000);
     expect(process.cpuUsage(used).user).toBeLessThan(1_500_000);
     expect(
       await sendRaw(detcd.port, `GET / HTTP/1.1\r\nBad Header: ${'x'.repeat(100_000)}\r\n\r\n`),
@@ -73,6 +74,7 @@ describe('bad input to a running member', () => {
       await sendRaw(
         detcd.port,
         'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nthis is no frame at all'.padEnd(70_000, 'x'),
+        3000,
       ),
     ).not.toContain('200');
     for (const body of ['{bad', '[]', '{"key":1}', '{"key":"not base64"}', '{"limit":"x","key":"YQ=="}']) {
@@ -133,11 +135,7 @@ describe('bad input to a running member', () => {
       expect(response.status).toBe(200);
     }
     for (const reader of watching) await reader?.cancel();
-    const deadline = Date.now() + 5000;
-    while (detcd.served.host.streamsOpen > 0 && Date.now() < deadline) {
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-    expect(detcd.served.host.streamsOpen).toBe(0);
+    await expect.poll(() => detcd.served.host.streamsOpen).toBe(0);
   });
 
   it('keeps accepting writes while a snapshot is not read, and frees its pages on disconnect', async () => {
@@ -152,9 +150,7 @@ describe('bad input to a running member', () => {
     expect([response.status, readers()]).toEqual([200, 1]);
     expect((await put('meanwhile')).status).toBe(200);
     gone.abort();
-    const deadline = Date.now() + 5000;
-    while (readers() !== 0 && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 10));
-    expect(readers()).toBe(0);
+    await expect.poll(readers).toBe(0);
   });
 
   it('never logs tokens or passwords', async () => {

@@ -1,9 +1,11 @@
-import { Etcd3, EtcdLockFailedError } from 'etcd3';
+import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type Lease } from 'etcd3';
 import { afterEach, describe, expect, it } from 'vitest';
 import { InProcessDetcd } from './in_process_detcd.ts';
 
 /** etcd3's Isolation.Serializable, a const enum with no runtime value. */
 const serializable = 1;
+/** A TTL in seconds that outlasts any test, so that only a release can hand over a lock or a leadership. */
+const longTtl = 3600;
 
 /** Checks compatibility with an independent third-party client. */
 describe('the npm client etcd3', () => {
@@ -46,7 +48,7 @@ describe('the npm client etcd3', () => {
     const watcher = await client.watch().prefix('w/').create();
     watcher.on('put', (kv) => void seen.push(kv.value.toString()));
     await client.put('w/1').value('before');
-    while (seen.length < 1) await new Promise((resolve) => setTimeout(resolve, 10));
+    await expect.poll(() => seen).toEqual(['before']);
     await first.stop();
     const second = await InProcessDetcd.start({ directory, port, args: ['--bcrypt-cost=4'] });
     open.push(async () => {
@@ -55,19 +57,28 @@ describe('the npm client etcd3', () => {
     });
     const other = clientOf(second.url);
     await other.put('w/2').value('after');
-    const deadline = Date.now() + 20_000;
-    while (seen.length < 2 && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 20));
-    expect(seen).toEqual(['before', 'after']);
+    await expect.poll(() => seen).toEqual(['before', 'after']);
     await watcher.cancel();
   });
 
   it('keeps a lease alive and revokes it', async () => {
     const client = clientOf((await started()).url);
-    const lease = client.lease(2);
-    await lease.put('leased').value('x');
-    await new Promise((resolve) => setTimeout(resolve, 3000));
-    expect(await client.get('leased').string()).toBe('x');
-    await lease.revoke();
+    /** Returns a lease whose key has outlived the TTL by half, or null if the lease expired. */
+    const keptAlive = async (ttl: number): Promise<Lease | null> => {
+      const lease = client.lease(ttl);
+      try {
+        await lease.put('leased').value('x');
+      } catch (error) {
+        if (error instanceof EtcdLeaseInvalidError) return null;
+        throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, 1500 * ttl));
+      return (await client.get('leased').string()) === 'x' ? lease : null;
+    };
+    // A starved process rightly loses a short lease. If renewal is broken, it loses the longer ones too.
+    const lease = (await keptAlive(2)) ?? (await keptAlive(8)) ?? (await keptAlive(32));
+    expect(lease, 'a lease that outlived its TTL').not.toBeNull();
+    await lease?.revoke();
     expect(await client.get('leased').string()).toBe(null);
     await expect(client.put('k').value('v').lease('12345')).rejects.toThrow('requested lease not found');
   });
@@ -75,24 +86,26 @@ describe('the npm client etcd3', () => {
   it('locks', async () => {
     const { url } = await started();
     const [one, two] = [clientOf(url), clientOf(url)];
-    const held = await one.lock('l').ttl(5).acquire();
-    await expect(two.lock('l').ttl(5).acquire()).rejects.toThrow(EtcdLockFailedError);
+    const held = await one.lock('l').ttl(longTtl).acquire();
+    await expect(two.lock('l').ttl(longTtl).acquire()).rejects.toThrow(EtcdLockFailedError);
     await held.release();
-    await (await two.lock('l').ttl(5).acquire()).release();
+    await (await two.lock('l').ttl(longTtl).acquire()).release();
   });
 
   it('elects', async () => {
     const { url } = await started();
     const [one, two] = [clientOf(url), clientOf(url)];
-    const first = one.election('e', 5).campaign('one');
+    const first = one.election('e', longTtl).campaign('one');
     await new Promise((resolve) => first.once('elected', resolve));
     const leaders: (string | undefined)[] = [];
-    const observer = await two.election('e', 5).observe();
+    const observer = await two.election('e', longTtl).observe();
     observer.on('change', (leader) => void leaders.push(leader));
-    const second = two.election('e', 5).campaign('two');
+    const second = two.election('e', longTtl).campaign('two');
+    // Listen first, because the event can arrive before the response to the resignation.
+    const elected = new Promise((resolve) => second.once('elected', resolve));
     await first.resign();
-    await new Promise((resolve) => second.once('elected', resolve));
-    expect(await two.election('e', 5).leader()).toBe('two');
+    await elected;
+    expect(await two.election('e', longTtl).leader()).toBe('two');
     await second.resign();
     await observer.cancel();
   });

@@ -113,8 +113,9 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         async () => {
           await runEtcdctl([at, 'put', 'w/1', 'b']);
           await runEtcdctl([at, 'del', 'w/', '--prefix']);
+          await runEtcdctl([at, 'put', 'w/end', 'x']);
         },
-        'DELETE',
+        'w/end',
       );
     });
     expect(outputs[1]).toBe(outputs[0]);
@@ -130,13 +131,13 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
     const held = await both(async (side) => {
       const at = `--endpoints=${side.url}`;
       return runMeanwhile(
-        [at, 'lock', 'l', '--ttl=10'],
+        [at, 'lock', 'l', '--ttl=3600'],
         'l/',
         async () => {
           const { out } = await runEtcdctl([at, 'get', '--prefix', 'l/', '--keys-only']);
           expect(out.match(/l\//g)).toHaveLength(1);
         },
-        'l/',
+        '\n',
       );
     });
     expect(held[1].replace(/l\/\w+/, '')).toBe(held[0].replace(/l\/\w+/, ''));
@@ -151,7 +152,7 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         [at, 'elect', 'e', 'me'],
         'me',
         () => runMeanwhile([at, 'elect', '-l', 'e'], 'me', async () => undefined, 'me'),
-        'me',
+        'me\n',
       );
     });
     expect(elected[1].replace(/e\/\w+/, '')).toBe(elected[0].replace(/e\/\w+/, ''));
@@ -183,17 +184,8 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         null,
         async () => {
           await runEtcdctl([at, 'put', 'm/2', 'y']);
-          for (let tries = 0; tries < 100; tries++) {
-            const { out } = await runEtcdctl([
-              `--endpoints=${target.url}`,
-              'get',
-              '--prefix',
-              'm/',
-              '--keys-only',
-            ]);
-            if (out.includes('m/1') && out.includes('m/2')) return;
-          }
-          throw new Error('nothing was mirrored');
+          const get = [`--endpoints=${target.url}`, 'get', '--prefix', 'm/', '--keys-only'];
+          await expect.poll(async () => (await runEtcdctl(get)).out).toMatch(/m\/1[^]*m\/2/);
         },
         '',
       );

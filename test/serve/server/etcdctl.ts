@@ -3,12 +3,7 @@
  * process.
  */
 import { execFile, spawn } from 'node:child_process';
-
-/**
- * The timeout for one command. It is long and only guards against hangs, because etcdctl's load checks can
- * take 30 s on a busy machine.
- */
-const timeoutMs = 110_000;
+import { waitMsMax, withCtlTimeouts } from '../../timeouts.ts';
 
 export interface CommandResult {
   readonly status: number;
@@ -24,8 +19,9 @@ export interface CtlOptions {
 
 export function runEtcdctl(args: readonly string[], options: CtlOptions = {}): Promise<CommandResult> {
   const env = { ...process.env, ETCDCTL_API: options.api ?? '3', ...options.env };
+  const line = options.api === '2' ? args : withCtlTimeouts(args);
   return new Promise((resolve) => {
-    const child = execFile('etcdctl', [...args], { env, timeout: timeoutMs }, (error, out, err) => {
+    const child = execFile('etcdctl', line, { env, timeout: waitMsMax }, (error, out, err) => {
       resolve({ status: error === null ? 0 : Number(error.code ?? -1), out, err });
     });
     // Ignore write errors, because etcdctl may exit without reading its stdin.
@@ -36,7 +32,7 @@ export function runEtcdctl(args: readonly string[], options: CtlOptions = {}): P
 
 /**
  * Starts a long-running command, runs `during` once it prints `begun`, and interrupts it once it prints
- * `until`. Returns its output.
+ * `until`. Returns its output up to there.
  */
 export async function runMeanwhile(
   args: readonly string[],
@@ -44,13 +40,13 @@ export async function runMeanwhile(
   during: () => Promise<unknown>,
   until: string,
 ): Promise<string> {
-  const child = spawn('etcdctl', [...args], {
+  const child = spawn('etcdctl', withCtlTimeouts(args), {
     env: { ...process.env, ETCDCTL_API: '3' },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let out = '';
   const printed = async (text: string): Promise<void> => {
-    const deadline = Date.now() + timeoutMs;
+    const deadline = Date.now() + waitMsMax;
     while (!out.includes(text)) {
       if (Date.now() > deadline || child.exitCode !== null)
         throw new Error(`${args.join(' ')}: no "${text}" in:\n${out}`);
@@ -61,18 +57,13 @@ export async function runMeanwhile(
   child.stdout.on('data', (text: Buffer) => void (out += text.toString()));
   child.stderr.on('data', (text: Buffer) => void (out += text.toString()));
   try {
-    if (begun === null) await new Promise((resolve) => setTimeout(resolve, 300));
-    else await printed(begun);
+    if (begun !== null) await printed(begun);
     await during();
     await printed(until);
-    // One response is printed in many writes, so wait for the output to settle before interrupting.
-    for (let length = -1; length < out.length;) {
-      length = out.length;
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
   } finally {
     child.kill('SIGINT');
     await ended;
   }
-  return out;
+  // One response is printed in many writes, so the interruption may have cut off what follows `until`.
+  return out.slice(0, out.lastIndexOf(until) + until.length);
 }

@@ -53,7 +53,9 @@ it('a connection’s error closes it and is logged once, while the member’s ow
 
 it('servers with a shared connection limit reject extra connections until one closes', async () => {
   const share = createConnectionLimiter(2);
-  const servers = [createServer(), createServer()];
+  const accepted: Socket[] = [];
+  const echo = (socket: Socket): void => void accepted.push(socket.on('error', () => undefined).pipe(socket));
+  const servers = [createServer(echo), createServer(echo)];
   for (const server of servers) {
     share(server);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -65,11 +67,10 @@ it('servers with a shared connection limit reject extra connections until one cl
       () => undefined,
     );
     sockets.push(socket);
-    const closed = new Promise((resolve) => socket.once('close', resolve).resume());
-    return Promise.race([
-      closed.then(() => false),
-      new Promise<boolean>((resolve) => setTimeout(resolve, 100, true)),
-    ]);
+    socket.write('x');
+    return new Promise((resolve) =>
+      socket.once('data', () => resolve(true)).once('close', () => resolve(false)),
+    );
   };
   expect([await isTaken(0), await isTaken(1), await isTaken(0), await isTaken(1)]).toEqual([
     true,
@@ -77,8 +78,9 @@ it('servers with a shared connection limit reject extra connections until one cl
     false,
     false,
   ]);
+  const released = new Promise((resolve) => accepted[0]?.once('close', resolve));
   sockets[0]?.destroy();
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await released;
   expect(await isTaken(1)).toBe(true);
   for (const socket of sockets) socket.destroy();
   for (const server of servers) await new Promise((resolve) => server.close(resolve));

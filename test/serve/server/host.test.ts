@@ -131,14 +131,16 @@ describe('RealClock', () => {
     const later = new RealClock(() => undefined);
     // A new clock, as after a restart, shows about the same time as the old one. So ids that are derived from
     // the clock are not reused.
-    expect(Math.abs(later.nowNs() - clock.nowNs())).toBeLessThan(1_000_000_000);
+    const [beforeNs, laterNs, afterNs] = [clock.nowNs(), later.nowNs(), clock.nowNs()];
+    expect(laterNs).toBeGreaterThan(beforeNs - 1_000_000_000);
+    expect(laterNs).toBeLessThan(afterNs + 1_000_000_000);
   });
 
   it('cancels its timers when stopped', async () => {
     const tokens: number[] = [];
     const clock = new RealClock((token) => void tokens.push(token));
     clock.armTimer(1, 1_000_000);
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await expect.poll(() => tokens).toEqual([1]);
     clock.armTimer(2, 1_000_000);
     clock.stop();
     clock.armTimer(3, 1_000_000);

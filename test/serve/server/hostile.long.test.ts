@@ -12,7 +12,7 @@ import { WideIds } from '../../../core/serve/config/member_config.ts';
 import { headersOf } from '../../../core/serve/peers/dialer.ts';
 import { encodePeerMessage } from '../../../core/raft/peer_streams.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { flagsOf } from './in_process_detcd.ts';
+import { flagsOf, withDetcd } from './in_process_detcd.ts';
 import { ServeProcess } from './serve_process.ts';
 import { freePort } from '../../free_port.ts';
 
@@ -89,12 +89,17 @@ describe('HTTP/1', () => {
     const digits = '9'.repeat(4_000_000);
     // Converting this many digits to a BigInt would take 13 s per request, so the server must reject them
     // first.
-    const startedMs = performance.now();
-    expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":${digits}}`)).toMatch(/^400 .*limit/);
-    expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":"${digits}"}`)).toMatch(/^400 .*limit/);
-    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    expect(await send('PUT', '/v2/keys/a', `value=1&ttl=${digits}`, { headers })).toMatch(/^400 .*ttl/);
-    expect(performance.now() - startedMs).toBeLessThan(8000);
+    // This member runs in the test's process, so that its CPU time can be measured.
+    await withDetcd({ args: ['--enable-v2'] }, async ({ port: at }) => {
+      const before = process.cpuUsage();
+      for (const limit of [digits, `"${digits}"`])
+        expect(await send('POST', '/v3/kv/range', `{"key":"YQ==","limit":${limit}}`, { at })).toMatch(
+          /^400 .*limit/,
+        );
+      const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+      expect(await send('PUT', '/v2/keys/a', `value=1&ttl=${digits}`, { headers, at })).toMatch(/^400 .*ttl/);
+      expect(process.cpuUsage(before).user / 1000).toBeLessThan(8000);
+    });
   });
 
   it('a cross-origin web page cannot modify data', async () => {

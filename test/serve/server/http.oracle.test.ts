@@ -5,6 +5,7 @@ import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { InProcessDetcd } from './in_process_detcd.ts';
 import { runEtcdctl } from './etcdctl.ts';
 import { gatewayRequests, type HttpRequestSpec, v2Membership, v2Requests } from './v2_requests.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 const comparedHeaders = ['content-type', 'x-etcd-index', 'allow', 'access-control-allow-origin', 'location'];
 
@@ -15,7 +16,10 @@ function send(url: string, { method, path, body }: HttpRequestSpec): Promise<Inc
     body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) };
   const { hostname, port } = new URL(url);
   return new Promise((resolve, reject) => {
-    const call = request({ hostname, port, method, path, headers, agent: false, timeout: 10_000 }, resolve);
+    const call = request(
+      { hostname, port, method, path, headers, agent: false, timeout: waitMsMax },
+      resolve,
+    );
     call.on('error', reject);
     call.on('timeout', () => call.destroy(new Error(`no response to ${method} ${path}`)));
     call.end(body);
@@ -23,7 +27,10 @@ function send(url: string, { method, path, body }: HttpRequestSpec): Promise<Inc
 }
 
 async function fetchNormalized(url: string, spec: HttpRequestSpec): Promise<string> {
-  const response = await send(url, spec);
+  return readNormalized(url, await send(url, spec));
+}
+
+async function readNormalized(url: string, response: IncomingMessage): Promise<string> {
   const headers = comparedHeaders.map((name) => `${name}: ${String(response.headers[name])}`);
   const text = await readText(response);
   return [response.statusCode, ...headers, normalise(text.replaceAll(url, 'URL'))].join('\n');
@@ -72,11 +79,14 @@ describe.runIf(hasEtcd)('HTTP responses match a real etcd’s', () => {
   it('a v2 watch sees a write and then the key’s expiry', async () => {
     const results = await Promise.all(
       [etcd.url, detcd.url].map(async (url) => {
-        const watching = fetchNormalized(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
-        await new Promise((resolve) => setTimeout(resolve, 200));
-        await fetchNormalized(url, { method: 'PUT', path: '/v2/keys/soon?ttl=1', body: 'value=x' });
-        const seen = await watching;
-        const gone = await fetchNormalized(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
+        // The headers arrive once the watch is registered.
+        const watching = await send(url, { method: 'GET', path: '/v2/keys/soon?wait=true' });
+        const put = await send(url, { method: 'PUT', path: '/v2/keys/soon?ttl=1', body: 'value=x' });
+        const seen = await readNormalized(url, watching);
+        // Watch from the put's index on, because the key may have expired by now.
+        const next = Number(put.resume().headers['x-etcd-index']) + 1;
+        const path = `/v2/keys/soon?wait=true&waitIndex=${next}`;
+        const gone = await fetchNormalized(url, { method: 'GET', path });
         return [seen, gone].map((text) => text.replace(/x-etcd-index: \d+/g, ''));
       }),
     );

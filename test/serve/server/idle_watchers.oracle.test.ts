@@ -33,12 +33,7 @@ describe('10,000 idle watchers', () => {
         }
         return call;
       });
-      const until = async (done: () => boolean): Promise<void> => {
-        const deadline = Date.now() + 60_000;
-        while (!done() && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 10));
-      };
-      await until(() => created === streams * watchersPerStream);
-      expect(created).toBe(streams * watchersPerStream);
+      await expect.poll(() => created).toBe(streams * watchersPerStream);
       const write = (key: string): Promise<unknown> =>
         new Promise((resolve, reject) => {
           const request = { key: fromText(key), value: fromText('x') };
@@ -53,11 +48,9 @@ describe('10,000 idle watchers', () => {
       for (let i = 0; i < 200; i++) await write(`other${i}`);
       await write('7/7');
       await write('99/99');
-      await until(() => events.length === 2);
-      expect(events).toEqual(['7/7', '99/99']);
+      await expect.poll(() => events).toEqual(['7/7', '99/99']);
       for (const call of calls) call.cancel();
-      await until(() => detcd.served.host.streamsOpen === 0);
-      expect(detcd.served.host.streamsOpen).toBe(0);
+      await expect.poll(() => detcd.served.host.streamsOpen).toBe(0);
       client.close();
     });
   });

@@ -6,8 +6,7 @@ import { serveConfigOf } from '../../../core/serve/config/serve_config.ts';
 import { serve, type RunningMember } from '../../../core/serve/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
 import { freePort } from '../../free_port.ts';
-
-const readyMsMax = 15_000;
+import { waitMsMax } from '../../timeouts.ts';
 
 export interface DetcdOptions {
   /** A data directory, which is kept. Default: a temporary one that `end` deletes. */
@@ -62,7 +61,7 @@ export class InProcessDetcd {
   }
 
   private async becomesReady(): Promise<void> {
-    const deadline = Date.now() + readyMsMax;
+    const deadline = Date.now() + waitMsMax;
     while (!this.lines.some((line) => line.includes('ready to serve client requests'))) {
       const hasFailed = this.lines.at(-1)?.startsWith('failed:') === true;
       if (hasFailed || Date.now() > deadline)

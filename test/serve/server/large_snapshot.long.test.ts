@@ -48,7 +48,7 @@ function hashOfFile(path: string): string {
   return hash.digest('hex');
 }
 
-it('a snapshot of 100 MB goes to the disk without being held in memory', { timeout: 60_000 }, async () => {
+it('a snapshot of 100 MB goes to the disk without being held in memory', async () => {
   const root = mkdtempSync(join(tmpdir(), 'detcd-snapshot-'));
   const ids = new WideIds();
   let published = (): void => undefined;

@@ -11,6 +11,7 @@ import { encodePeerMessage } from '../../../core/raft/peer_streams.ts';
 import type { PeerResponse, PeerCall } from '../../../core/server/ports.ts';
 import { Membership } from '../../../core/server/state.ts';
 import { freePort } from '../../free_port.ts';
+import { waitUntil } from '../../timeouts.ts';
 
 const clusterId = 0xcdf818194e3a8c32n;
 
@@ -125,12 +126,7 @@ function heartbeat(from: TestPeer, to: bigint, commit: number): Message {
   return { type, from: from.id, to: from.ids.local(to), term: 3, commit, context: fromText('c') };
 }
 
-async function until(holds: () => boolean): Promise<void> {
-  for (const end = Date.now() + 5000; !holds();) {
-    if (Date.now() > end) throw new Error('waited for 5 s');
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
+const until = (holds: () => boolean): Promise<void> => waitUntil(String(holds), holds);
 
 afterEach(async () => {
   await Promise.all(ends.splice(0).map((end) => end.transport.stop()));

@@ -11,6 +11,7 @@ import { serve } from '../../../core/serve/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
 import { root as home } from '../../tidy/sources.ts';
 import { InProcessDetcd, flagsOf, withDetcd } from './in_process_detcd.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 const root = scratchDirectory();
 const whole = join(root, 'whole');
@@ -34,7 +35,7 @@ async function refusalOf(name: string, damage: (member: string) => void): Promis
   const failed = new Promise<string>((resolve) => (fail = resolve));
   try {
     const served = await serve(config, { writeLog: () => undefined, onFailed: fail });
-    const reason = await Promise.race([failed, sleep(30_000, 'it has started', { ref: false })]);
+    const reason = await Promise.race([failed, sleep(waitMsMax, 'it has started', { ref: false })]);
     await served.stop();
     return reason;
   } catch (error) {

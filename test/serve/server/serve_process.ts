@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
 import { guardOf } from '../../etcd_process.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 
@@ -32,7 +33,7 @@ export class ServeProcess {
   }
 
   async isReady(): Promise<void> {
-    const deadline = Date.now() + 20_000;
+    const deadline = Date.now() + waitMsMax;
     while (!this.log.includes('ready to serve client requests')) {
       if (Date.now() > deadline || this.child.exitCode !== null) throw new Error(this.log);
       await new Promise((resolve) => setTimeout(resolve, 10));

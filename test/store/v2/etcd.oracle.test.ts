@@ -192,13 +192,9 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
     for (let i = 0; i < 800; i += 50) {
       await Promise.all(Array.from({ length: 50 }, (_, at) => put(`many/${i + at}`, `value=${i}`)));
     }
-    for (let i = 0; i < 40; i++) {
-      const { body } = await requestV2Api(etcd, 'GET', '/v2/keys/gone');
-      if (!body.includes('nodes')) break;
-      await new Promise((resolve) => {
-        setTimeout(resolve, 100);
-      });
-    }
+    await expect
+      .poll(async () => (await requestV2Api(etcd, 'GET', '/v2/keys/gone')).body, { interval: 100 })
+      .not.toContain('nodes');
     for (let i = 0; i <= snapshotCount; i++) await put('last', `value=${i}&ttl=300`);
     const tooOld = await requestV2Api(etcd, 'GET', '/v2/keys/a?wait=true&waitIndex=5');
     await etcd.stop();

@@ -1,12 +1,11 @@
 /** A response from the v2 API of a real etcd. */
 import type { EtcdProcess } from '../../etcd_process.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 export interface V2HttpResponse {
   readonly status: number;
   readonly body: string;
 }
-
-const responseMsMax = 3000;
 
 export function requestV2Api(
   etcd: EtcdProcess,
@@ -40,7 +39,7 @@ export async function streamV2(
   pump().catch(() => undefined);
   return async (count) => {
     const lines = () => received.split('\n').slice(0, -1);
-    const until = performance.now() + responseMsMax;
+    const until = performance.now() + waitMsMax;
     while (lines().length < count && performance.now() < until) {
       await new Promise((resolve) => setTimeout(resolve, 10));
     }

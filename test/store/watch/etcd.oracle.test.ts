@@ -3,6 +3,7 @@ import type { WatchCreateRequest, WatchResponse } from '../../../core/store/watc
 import { RandomStream } from '../../../sim/world/random.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Change, open, responseText, text, WatchBench } from './support.ts';
+import { waitMsMax } from '../../timeouts.ts';
 
 /** protobuf's JSON: zero values are left out, int64 are strings, bytes base64. */
 interface JsonKeyValue {
@@ -65,7 +66,7 @@ async function watchEtcd(url: string, request: WatchCreateRequest, count: number
     start_revision: String(start_revision),
   };
   const abort = new AbortController();
-  const timer = setTimeout(() => abort.abort(), 3000);
+  const timer = setTimeout(() => abort.abort(), waitMsMax);
   const responses: WatchResponse[] = [];
   try {
     const body = JSON.stringify({ create_request });
