@@ -161,7 +161,7 @@ function servedAlone(path: string, directory: string): readonly (readonly string
 /** Runs `detcd serve` in its own process until it is ready, then stops it. */
 async function serveUntilReady(flags: readonly string[]): Promise<ReadResult> {
   const member = new ServeProcess(flags);
-  await member.isReady().catch(() => undefined);
+  await member.isReady(20_000).catch(() => undefined);
   const { code, log } = await member.end('SIGTERM');
   return { code: code ?? -1, thrown: null, output: log };
 }

@@ -282,7 +282,8 @@ async function main(): Promise<number> {
   const names = entryPointNames.filter((name) => isAll || positionals.includes(name));
   const hasFiles = isAll || positionals.includes('files');
   if (positionals.includes('kill')) {
-    const { faults, succeeded } = await survives(killed, ms / 1000);
+    const endMs = Date.now() + ms;
+    const { faults, succeeded } = await survives(killed, (soFar) => soFar.faults > 0 && Date.now() > endMs);
     print(
       `kill      ${faults} members killed, ${succeeded} operations, all of them linearizable, nothing lost`,
     );

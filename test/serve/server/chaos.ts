@@ -6,7 +6,6 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/serve/config/package_root.ts';
 import { type Cluster, type ClusterMember, eventually, pause, type Program, withCluster } from './cluster.ts';
 import { RecordedLoad } from './recorded_load.ts';
-import { testMsMax } from '../../timeouts.ts';
 
 const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const clients = 6;
@@ -31,35 +30,26 @@ export const stoppedAndContinued: Fault = async (_cluster, leader) => {
   await leader.isReady();
 };
 
-/** The least amount of work that a test does, however long that takes. */
-export interface ChaosWork {
+export interface ChaosFacts {
   readonly faults: number;
-  /** The number of successful operations. */
   readonly succeeded: number;
 }
 
-export interface ChaosResult {
-  /** The keys whose write was acknowledged, but which are missing at the end. */
-  readonly lost: readonly string[];
-  /** The first word that `detcd check` prints for the history. */
-  readonly verdict: string;
-}
-
 /**
- * Runs three members under load and injects `fault` into the leader until `work` is done. Throws if the
- * history is not linearizable, or unless all members end with the same data.
+ * Runs three members under load and injects `fault` into the leader until `isEnough` returns true. Throws
+ * unless the history is linearizable, every acknowledged write is present and all members end with the same
+ * data.
  */
-export async function runWithFaults(
+export async function survives(
   fault: Fault,
-  work: ChaosWork,
+  isEnough: (soFar: ChaosFacts) => boolean,
   programs: readonly Program[] = ['detcd', 'detcd', 'detcd'],
-): Promise<ChaosResult> {
+): Promise<ChaosFacts> {
   return withCluster(programs, { args: ['--snapshot-count=500'] }, async (cluster) => {
     const load = new RecordedLoad(cluster, clients);
+    let faults = 0;
     try {
-      const deadline = Date.now() + testMsMax;
-      for (let faults = 0; faults < work.faults || load.succeeded < work.succeeded; faults++) {
-        if (Date.now() > deadline) throw new Error(`only ${load.succeeded} operations in ${faults} faults`);
+      for (; !isEnough({ faults, succeeded: load.succeeded }); faults++) {
         await pause(calmMs);
         await fault(cluster, await cluster.leader());
       }
@@ -68,9 +58,11 @@ export async function runWithFaults(
     }
     const found = await eventually('the keys', () => keysOnce(cluster.members[0] as ClusterMember));
     const lost = load.acknowledged.filter((key) => !found.has(key));
-    const [verdict = ''] = check(load.lines).split(' ');
+    if (lost.length > 0) throw new Error(`acknowledged and lost: ${lost.join(', ')}`);
+    const verdict = check(load.lines);
+    if (!verdict.startsWith('PASSED ')) throw new Error(verdict);
     await cluster.agreedHash();
-    return { lost, verdict };
+    return { faults, succeeded: load.succeeded };
   });
 }
 

@@ -32,8 +32,8 @@ export class ServeProcess {
     );
   }
 
-  async isReady(): Promise<void> {
-    const deadline = Date.now() + waitMsMax;
+  async isReady(timeoutMs = waitMsMax): Promise<void> {
+    const deadline = Date.now() + timeoutMs;
     while (!this.log.includes('ready to serve client requests')) {
       if (Date.now() > deadline || this.child.exitCode !== null) throw new Error(this.log);
       await new Promise((resolve) => setTimeout(resolve, 10));
