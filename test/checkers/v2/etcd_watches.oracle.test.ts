@@ -12,8 +12,6 @@ type Body = {
   readonly prevNode?: unknown;
 };
 
-/** How long to wait after the last change for all watch events to arrive. */
-
 /** Records the clients and watchers of a real etcd in the v2 history format. */
 class Recorder {
   readonly lines: Line[] = [];
