@@ -1,4 +1,6 @@
-/** The number of cases for property tests: few in `npm test`, and many in `npm run test:long`. */
+/** How much each tier tests: a little in `npm test`, and everything in `npm run test:long`. */
+import { it } from 'vitest';
+
 const given = process.env['DETCD_RUNS'];
 
 /**
@@ -14,4 +16,17 @@ export const isThorough = process.env['DETCD_THOROUGH'] === '1';
 export function runs(few: number, many: number): number {
   if (given !== undefined) return Number(given);
   return isThorough ? many : few;
+}
+
+/** Declares a test that `npm test` skips and `npm run test:long` runs. Use it like `it`. */
+export const itLong: ReturnType<typeof it.runIf> = it.runIf(isThorough);
+
+/**
+ * Returns the rows of a table to test: all of them in the thorough suite, and otherwise those that `quick`
+ * selects. A number n selects every nth row, starting with the first. Throws if no row is selected.
+ */
+export function sample<Row>(rows: readonly Row[], quick: number | ((row: Row) => boolean)): readonly Row[] {
+  const selected = rows.filter((row, at) => (typeof quick === 'number' ? at % quick === 0 : quick(row)));
+  if (selected.length === 0) throw new Error('the sample for `npm test` is empty');
+  return isThorough ? rows : selected;
 }

@@ -13,6 +13,7 @@ import { fromBytes, toBytes } from '../../core/base/bytes.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../core/base/protobuf.ts';
 import { decodeKeyValue, encodeKeyValue } from '../../core/store/mvcc/revision.ts';
 import { allSchemas, messageOf } from './schemas.ts';
+import { runs } from '../runs.ts';
 
 const file = fileURLToPath(new URL('testdata/etcd-3.4.23.txt', import.meta.url));
 const lines = readFileSync(file, 'utf8')
@@ -108,7 +109,7 @@ describe('every message', () => {
           expect(decodeMessage(schema, encodeMessage(schema, value))).toEqual(value);
           expect(messageFromJson(schema, messageToJson(schema, value))).toEqual(value);
         }),
-        { numRuns: 25 },
+        { numRuns: runs(8, 25) },
       );
     },
   );
@@ -124,7 +125,7 @@ describe('every message', () => {
         expect(step.value.length).toBe(expected.length);
         expect(fromBytes(Buffer.concat([...step.value.chunks]))).toBe(expected);
       });
-      fc.assert(property, { numRuns: 25 });
+      fc.assert(property, { numRuns: runs(8, 25) });
     }
   });
 
@@ -144,7 +145,7 @@ describe('every message', () => {
           expect(error).toBeInstanceOf(ProtobufError);
         }
       }),
-      { numRuns: 300 },
+      { numRuns: runs(60, 300) },
     );
   });
 

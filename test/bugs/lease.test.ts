@@ -4,9 +4,10 @@ import { leaseBugs } from '../../scenarios/bugs/lease.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { testBugScripts } from './script_runs.ts';
+import { sample } from '../runs.ts';
 
 describe('injected bug scripts: lease', () => {
-  testBugScripts(leaseBugs);
+  testBugScripts(sample(leaseBugs, 3));
 });
 
 /** Restarts a single member about 4 s into a 20 s lease, and returns the remaining TTL in seconds. */

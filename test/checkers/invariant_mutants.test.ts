@@ -11,6 +11,7 @@ import { Backend } from '../../core/storage/backend/backend.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
+import { runs } from '../runs.ts';
 
 /** One observed event in a three-member cluster. */
 type Seen =
@@ -318,7 +319,7 @@ const mutants: Readonly<
   noPanic: one('works', (each) => [each, { kind: 'panics', member: each.member }]),
 };
 
-const numRuns = Number(process.env['DETCD_RUNS'] ?? 40);
+const numRuns = runs(8, 40);
 
 describe('the observed events of a cluster', () => {
   it('are accepted if valid', () => {

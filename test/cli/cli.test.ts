@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
 import { commands } from '../../cli/command_line.ts';
+import { itLong } from '../runs.ts';
 
 let folder = '';
 
@@ -52,7 +53,7 @@ describe('detcd', () => {
     expect(page).toContain(readFileSync(join(folder, 'first', 'trace.detcd')).toString('base64'));
   });
 
-  it('explains an injected bug, and both the reproduce command and the trace fail again', () => {
+  itLong('explains an injected bug, and both the reproduce command and the trace fail again', () => {
     const first = detcd(
       'run',
       'power-failure',
@@ -82,9 +83,9 @@ describe('detcd', () => {
   });
 
   it('replays a trace to the same digest, gzipped or not', () => {
-    detcd('run', 'rolling-restart', ...short, '--out', 'replayed');
+    detcdHere('run', 'rolling-restart', ...short, '--out', join(folder, 'replayed'));
     const trace = join(folder, 'replayed', 'trace.detcd');
-    const { code, out } = detcd('replay', trace);
+    const { code, out } = detcdHere('replay', trace);
     expect(out).toContain('identical to');
     expect(code).toBe(0);
     writeFileSync(join(folder, 'raw.detcd'), gunzipSync(readFileSync(trace)));
@@ -93,7 +94,7 @@ describe('detcd', () => {
     ).toBe(true);
   });
 
-  it('checks determinism in one process and across two', () => {
+  itLong('checks determinism in one process and across two', () => {
     const { code, out } = detcd('check', '--determinism', 'crash-storm', '--seed', '5', ...short, '--json');
     expect(code).toBe(0);
     const { same, digests } = JSON.parse(out) as { same: boolean; digests: Record<string, string> };
@@ -101,7 +102,7 @@ describe('detcd', () => {
     expect(new Set(Object.values(digests)).size).toBe(1);
   });
 
-  it('exits quietly when the reader of its output closes the pipe', () => {
+  itLong('exits quietly when the reader of its output closes the pipe', () => {
     // The output must exceed a pipe's buffer, so that the command is still writing when `head` exits.
     expect(detcdHere('bugs', '--json').out.length).toBeGreaterThan(70_000);
     const line = `"${process.execPath}" "${bin}" bugs --json | head -c 1`;
@@ -155,7 +156,7 @@ describe('detcd', () => {
   });
 
   it('names a damaged or foreign file, with what was expected and found', () => {
-    detcd('run', 'split-vote', ...short, '--out', 'sound');
+    detcdHere('run', 'split-vote', ...short, '--out', join(folder, 'sound'));
     const sound = gunzipSync(readFileSync(join(folder, 'sound', 'trace.detcd')));
     const damaged = Buffer.from(sound);
     const inRunInfo = 200;
@@ -189,8 +190,8 @@ describe('detcd', () => {
 
   it('reports why it cannot write its output', () => {
     writeFileSync(join(folder, 'in-the-way'), '');
-    const { code, err } = detcd('run', 'split-vote', ...short, '--out', 'in-the-way');
-    expect(err).toMatch(/^--out in-the-way: can't write there: /);
+    const { code, err } = detcdHere('run', 'split-vote', ...short, '--out', join(folder, 'in-the-way'));
+    expect(err.replace(`${folder}/`, '')).toMatch(/^--out in-the-way: can't write there: /);
     expect(code).toBe(2);
   });
 });

@@ -7,6 +7,7 @@ import { version } from '../../core/version.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
 import { bin, detcdIn } from './run_here.ts';
+import { itLong } from '../runs.ts';
 
 /** Returns the transitive static imports of a built module, as paths relative to dist/`built`. */
 function loadedBy(built: string, module: string): string[] {
@@ -42,7 +43,7 @@ it('a swarm does not load what only `detcd check` needs', () => {
   expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_file.js');
 });
 
-it('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
+itLong('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
   // Make the compile cache unwritable, by pointing it at a file instead of a directory.
   const without = { ...env, NODE_COMPILE_CACHE: bin };
   for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {

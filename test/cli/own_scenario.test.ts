@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere } from './run_here.ts';
+import { itLong } from '../runs.ts';
 
 let folder = '';
 let file = '';
@@ -34,7 +35,7 @@ it('a fork reports the injected faults that had no effect', () => {
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 
-it('a fork accepts the names of machines and groups', () => {
+itLong('a fork accepts the names of machines and groups', () => {
   const fork = (fault: object) =>
     detcdHere(
       'fork',

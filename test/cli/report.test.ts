@@ -8,6 +8,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { createViolation } from '../../sim/trace/violation.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { detcdHere } from './run_here.ts';
+import { sample } from '../runs.ts';
 
 const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out'];
 const verdictLine = /^(?:PASSED|FAILED|INCONCLUSIVE) {2}/;
@@ -19,7 +20,7 @@ function reportLines(info: RunInfo): string[] {
 }
 
 describe('the report of a run', () => {
-  it.each(allScenarios)('fits 24 lines and ends with the verdict for $name', (scenario) => {
+  it.each(sample(allScenarios, 12))('fits 24 lines and ends with the verdict for $name', (scenario) => {
     const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
     const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
     const lines = reportLines(info);

@@ -8,6 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { headersOf, readViewerFile } from '../../cli/shared/viewer_files.ts';
 import { root } from '../tidy/sources.ts';
 import { bin } from './run_here.ts';
+import { itLong } from '../runs.ts';
 
 async function serve(...flags: string[]): Promise<URL> {
   const server = spawn(process.execPath, [bin, 'view', '--no-open', ...flags]);
@@ -26,7 +27,7 @@ it.runIf(external.length > 0)('is reachable from the network only with --host', 
   await expect(fetch(`http://${shared.hostname}:${local.port}/`)).rejects.toThrow('fetch failed');
 });
 
-it('rejects an address of another computer', () => {
+itLong('rejects an address of another computer', () => {
   const { status, stderr } = spawnSync(process.execPath, [bin, 'view', '--host', '203.0.113.7'], {
     encoding: 'utf8',
   });
@@ -34,7 +35,7 @@ it('rejects an address of another computer', () => {
   expect(stderr).toContain('--host 203.0.113.7: not an address of this computer');
 });
 
-it('takes a file after --host for the file, not for the address', () => {
+itLong('takes a file after --host for the file, not for the address', () => {
   const file = join(root, 'docs');
   const { stderr } = spawnSync(process.execPath, [bin, 'view', '--host', file], { encoding: 'utf8' });
   expect(stderr).not.toContain('not an address');

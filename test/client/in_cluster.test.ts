@@ -8,6 +8,7 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { finish, runMs, simulated, storeOf } from './simulated.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
+import { itLong } from '../runs.ts';
 
 const key = bytes('k');
 
@@ -94,7 +95,7 @@ function* mustAll(etcd: EtcdClient, requests: readonly ClientRequest[]): Task {
 const [root, secret] = [bytes('root'), bytes('secret')];
 
 describe('an authenticated client', () => {
-  it('keeps working, with its watches, when a member loses its token', () => {
+  itLong('keeps working, with its watches, when a member loses its token', () => {
     const cluster = ready('auth');
     const received: number[] = [];
     let last: Outcome<unknown> | null = null;

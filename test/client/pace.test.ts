@@ -12,7 +12,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { runs } from '../runs.ts';
+import { itLong, runs } from '../runs.ts';
 
 const calm: EtcdScenario = {
   name: 'paced',
@@ -123,7 +123,7 @@ describe('a workload’s keys', () => {
     return texts.filter((text) => /\bkey0\b/.test(text)).length / texts.length;
   };
 
-  it('follow the configured distribution, with and without a hot spot', () => {
+  itLong('follow the configured distribution, with and without a hot spot', () => {
     const mix = { put: 1 };
     const options = { mix, keys: 10, pauseMeanMs: 20, anyCallsPer100: 0 };
     const hotSpot = { kind: 'hotSpot', hotKeys: 1, hotPercent: 90 } as const;

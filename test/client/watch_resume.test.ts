@@ -4,7 +4,7 @@ import { bytes } from '../../core/client/keys.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { runs } from '../runs.ts';
+import { itLong, runs } from '../runs.ts';
 import {
   counting,
   finish,
@@ -77,7 +77,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     expect(cluster.world.facts.watchesResumed).toBeGreaterThan(watchers);
   });
 
-  it('resume across partitions of clients and of members', () => {
+  itLong('resume across partitions of clients and of members', () => {
     const { cluster, logs } = loaded(`partition/${seed}`);
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);

@@ -13,7 +13,7 @@ import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { isThorough } from '../runs.ts';
+import { isThorough, itLong, sample } from '../runs.ts';
 
 type Range = typeof etcdTrafficRange;
 
@@ -38,7 +38,7 @@ function stormy(range: Range, traffic: Workload): EtcdScenario {
 /** The workloads to test. `npm test` runs every third one, and the thorough suite runs all. */
 const tried = traffics.filter((_, position) => isThorough || position % 3 === 0);
 
-describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
+describe.each(sample(tried, 2))('%s under repeated crashes', (_name, range, traffic) => {
   const scenario = stormy(range, traffic);
 
   it('passes, and gives the same run for the same seed', () => {
@@ -51,23 +51,27 @@ describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
 });
 
 describe('watch readers', () => {
-  it('start before, at and after the current revision, and encounter compactions and broken streams', () => {
-    const run = openRun({
-      scenario: stormy(etcdTrafficRange, etcdTraffic({ mix: etcdMixes.EtcdPut })),
-      seed: '3',
-      durationMs: 12_000,
-    });
-    run.finish();
-    const { watches } = clusterOf(run).history;
-    const starts = watches.map(({ request }) => request.start_revision ?? 0);
-    expect(starts).toContain(0);
-    expect(Math.max(...starts)).toBeGreaterThan(50);
-    const kinds = new Set(
-      watches.flatMap(({ responses }) => responses.map(({ response }) => watchResponseKind(response))),
-    );
-    for (const kind of ['created', 'events', 'progress', 'canceled'] as const) expect(kinds).toContain(kind);
-    expect(clusterOf(run).world.facts.watchesResumed).toBeGreaterThan(0);
-  });
+  itLong(
+    'start before, at and after the current revision, and encounter compactions and broken streams',
+    () => {
+      const run = openRun({
+        scenario: stormy(etcdTrafficRange, etcdTraffic({ mix: etcdMixes.EtcdPut })),
+        seed: '3',
+        durationMs: 12_000,
+      });
+      run.finish();
+      const { watches } = clusterOf(run).history;
+      const starts = watches.map(({ request }) => request.start_revision ?? 0);
+      expect(starts).toContain(0);
+      expect(Math.max(...starts)).toBeGreaterThan(50);
+      const kinds = new Set(
+        watches.flatMap(({ responses }) => responses.map(({ response }) => watchResponseKind(response))),
+      );
+      for (const kind of ['created', 'events', 'progress', 'canceled'] as const)
+        expect(kinds).toContain(kind);
+      expect(clusterOf(run).world.facts.watchesResumed).toBeGreaterThan(0);
+    },
+  );
 });
 
 it('pickWeighted chooses in proportion to the weights', () => {

@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
+import { itLong } from '../runs.ts';
 
 /** Runs Node in `folder`, with an empty cache and no other program on the PATH. */
 function node(folder: string, ...args: string[]) {
@@ -48,7 +49,7 @@ it("the engines' packages have detcd's version", () => {
     });
 });
 
-it('a missing or outdated engine is a usage error that gives the command', () => {
+itLong('a missing or outdated engine is a usage error that gives the command', () => {
   const folder = project({
     's.mjs': "import { redis } from 'detcd'; export default { machines: { cache: redis() } };",
   });

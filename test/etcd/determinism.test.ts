@@ -6,7 +6,7 @@ import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/serv
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { DeterminismError } from '../../sim/world/guard.ts';
-import { isThorough } from '../runs.ts';
+import { sample } from '../runs.ts';
 
 const short = { members: 3, clients: 3, durationMs: 6000 } as const;
 
@@ -15,7 +15,7 @@ function run(request: Pick<RunRequest, 'scenario' | 'seed'> & Partial<RunRequest
 }
 
 /** `npm test` runs a sample of the catalogue, and the long checks run all of it. */
-const tried = catalogue.filter((_, position) => isThorough || position % 40 === 0);
+const tried = sample(catalogue, 40);
 
 describe.each(tried)('$name', (scenario) => {
   it('gives the same file for the same seed, and a different one for a different seed', () => {

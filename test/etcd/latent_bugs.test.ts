@@ -49,6 +49,7 @@ import {
 import type { Script } from '../../sim/world/script.ts';
 import { scenarioWith } from './fault_scenario.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import { isThorough } from '../runs.ts';
 
 const calm = scenarioWith(
   function* () {
@@ -386,7 +387,7 @@ describe('the invariants detect a latent bug', () => {
     expect(expected).toBe('ownState: n1 reports its time to live as 61, but actually has 60');
   });
 
-  describe('in a client whose member restarts', () => {
+  describe.runIf(isThorough)('in a client whose member restarts', () => {
     const bounced: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
         yield* nemesis.sleep(3000);
@@ -639,7 +640,7 @@ describe('the invariants detect a latent bug', () => {
     );
   });
 
-  describe('in a membership change', () => {
+  describe.runIf(isThorough)('in a membership change', () => {
     const changing = (change: (nemesis: EtcdNemesis, leader: number) => Script): Partial<EtcdScenario> => ({
       machines: { etcd: etcd({ members: 3, spares: 1 }) },
       *nemesis(nemesis) {

@@ -4,6 +4,7 @@ import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { expectExactReplay, scenarioWith } from './fault_scenario.ts';
 import { etcd, withEtcdOptions } from '../../sim/services/etcd/service.ts';
+import { itLong } from '../runs.ts';
 
 it('triggered faults are drawn from the seed and replayed like any other fault', () => {
   const calm = scenarioWith(function* () {
@@ -21,7 +22,7 @@ it('triggered faults are drawn from the seed and replayed like any other fault',
   expect(runScenario({ scenario: calm, seed: crashed.info.seed }).info.faultSchedule).toEqual([]);
 });
 
-it("in some runs a follower's unwritten log tail is replaced", () => {
+itLong("in some runs a follower's unwritten log tail is replaced", () => {
   const calm = scenarioWith(function* () {}, {
     machines: { etcd: etcd({ members: 5 }) },
     durationMs: 8000,
@@ -35,7 +36,7 @@ it("in some runs a follower's unwritten log tail is replaced", () => {
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isReplaced)).toBe(true);
 });
 
-it.each([
+itLong.each([
   [
     'a backend that syncs slowly',
     (each: ScheduledFault) => each.kind === 'disk' && each.under === 'member/snap',
@@ -49,7 +50,7 @@ it.each([
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(hasFault)).toBe(true);
 });
 
-it.each([
+itLong.each([
   ['a member is stopped gracefully', (each: ScheduledFault) => each.kind === 'stop'],
   ['responses are lost', (each: ScheduledFault) => each.kind === 'partition' && each.to.join() === '4'],
   [

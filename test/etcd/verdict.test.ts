@@ -4,7 +4,7 @@ import { mixedRegisters, registers } from '../../scenarios/workloads/registers.t
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { type Run, runScenario } from '../../sim/run/run.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';
-import { runs } from '../runs.ts';
+import { itLong, runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { openCluster, type OpenCluster } from './open_cluster.ts';
 
@@ -107,7 +107,7 @@ describe('the verdict', () => {
     });
   });
 
-  it('shows the injected bug as a client-visible violation within a few seeds', () => {
+  itLong('shows the injected bug as a client-visible violation within a few seeds', () => {
     // The first run replays faults under which a client sees the bug. The others are random.
     const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 7));
     const infos = seeds.map((seed, i) => {

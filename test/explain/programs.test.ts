@@ -10,6 +10,7 @@ import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { committing, keepsCommits } from '../runtimes/node/sqlite_programs.ts';
 import { explain, lostResponse, outline } from './support.ts';
+import { itLong } from '../runs.ts';
 
 const takenOnce: Scenario['check'] = ({ logs }) => unique(logs('taken').map(({ item }) => item));
 const quickly = { replays: 0 };
@@ -196,7 +197,7 @@ it('shows which program fell silent when a liveness property fails', () => {
   );
 });
 
-it('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
+itLong('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
   const files = {
     'api.cjs': `require('http2').createSecureServer().on('stream', (stream) => {
       stream.respond({ ':status': 201, 'x-id': '7' });
@@ -233,7 +234,7 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', () => {
   expect(explanation.window?.fromNs).toBe(explanation.window?.toNs);
 });
 
-it('shows the SQLite statement behind a log line, and leaves out the WAL index', () => {
+itLong('shows the SQLite statement behind a log line, and leaves out the WAL index', () => {
   const scenario = scenarioOf(committing('pragma journal_mode = wal; pragma synchronous = normal'), {
     ...keepsCommits,
     *nemesis(nemesis) {

@@ -16,6 +16,7 @@ import { etcd } from '../../sim/services/etcd/service.ts';
 import { argument, diskErrorNames, dropReasons, type KindName } from '../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
+import { sample } from '../runs.ts';
 
 function ticker({ number, members, disk, after, send, log, wallMs }: Machine): object {
   const tick = (): void => {
@@ -315,8 +316,14 @@ const rows: Readonly<Record<Kind, Row>> = {
   },
 };
 
-describe.each(Object.entries(systems))('on %s', (_, system) => {
-  it.each(kinds)('%s takes effect', (kind) => {
+/** `npm test` injects every fault into callback programs, and only these into the slower runtimes. */
+const quickKinds: Readonly<Record<string, readonly Kind[]>> = {
+  node: ['restart', 'resume'],
+  etcd: ['restart', 'resume', 'heal', 'clockStep', 'diskRelease'],
+};
+
+describe.each(Object.entries(systems))('on %s', (runtime, system) => {
+  it.each(sample(kinds, (kind) => quickKinds[runtime]?.includes(kind) ?? true))('%s takes effect', (kind) => {
     expect(Object.keys(rows), 'every generic fault needs a row').toContain(kind);
     const probe = new Probe(system);
     try {

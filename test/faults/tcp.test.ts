@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { scenarioOf, simulated } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 const server = `require('net').createServer((socket) => socket.on('error', ({ code }) => console.log('server', code))
   .on('data', (text) => console.log('got', String(text)))).listen(7)`;
@@ -71,7 +72,7 @@ it('a connection to a stale address fails, and is not a wrong address', () => {
   expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
 });
 
-it('the default nemesis injects each of them, a correct client survives, and the run replays', () => {
+itLong('the default nemesis injects each of them, a correct client survives, and the run replays', () => {
   const app = `setInterval(() => fetch('http://api/', { signal: AbortSignal.timeout(900) })
     .then((response) => response.text()).then(() => console.log('ok'), () => {}), 1000)`;
   const scenario = scenarioOf({ 'app.js': app }, (program) => ({

@@ -15,6 +15,7 @@ import {
 } from '../../sim/api/library.ts';
 import { runSimTest } from '../../sim/api/sim_test.ts';
 import { project } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 const program = () => node(join(project({ 'main.cjs': 'setInterval(() => {}, 1000);' }), 'main.cjs'));
 
@@ -64,7 +65,7 @@ describe.each([
   });
 });
 
-it('injects a bug into an etcd that runs alongside a program', () => {
+itLong('injects a bug into an etcd that runs alongside a program', () => {
   const mixed = scenario({
     machines: { etcd: etcd(), app: program() },
     durationMs: 5000,
@@ -79,7 +80,7 @@ it('injects a bug into an etcd that runs alongside a program', () => {
   expect([run(mixed).passed, run(mixed, { bugs: ['local-reads'] }).passed]).toEqual([true, false]);
 });
 
-it('runs a scenario that has only a workload on etcd', async () => {
+itLong('runs a scenario that has only a workload on etcd', async () => {
   const only = { workload: registers(mixedRegisters) };
   expect(run(only).summary.revision).toBeGreaterThan(1);
   // One seed's faults can keep a kind of operation from ever succeeding, so the pass takes several.

@@ -8,6 +8,7 @@ import { expect, it } from 'vitest';
 import { run, shrink } from '../../sim/api/library.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 const twoBugs = `import { callback } from 'detcd';
 
@@ -33,7 +34,7 @@ export default {
   },
 };`;
 
-it('swarm puts them in two groups', () => {
+itLong('swarm puts them in two groups', () => {
   const { out } = detcdIn(
     project({ 'two_bugs.mjs': twoBugs }),
     'swarm',
@@ -47,7 +48,7 @@ it('swarm puts them in two groups', () => {
     expect(out).toContain(part);
 });
 
-it('swarm shows both if they are strings that one check returns', () => {
+itLong('swarm shows both if they are strings that one check returns', () => {
   // A process that throws would be reported first, as the root cause.
   const strings = twoBugs
     .replaceAll('throw new', 'void new')
@@ -66,7 +67,7 @@ it('shrink keeps the one that it started from', () => {
   expect(shrink(failed).violations[0]).toMatchObject(dataLoss);
 });
 
-it('so does `detcd shrink`, with the fault that causes it', () => {
+itLong('so does `detcd shrink`, with the fault that causes it', () => {
   const { out, code } = detcdIn(
     project({ 'two_bugs.mjs': twoBugs }),
     'shrink',
@@ -110,7 +111,7 @@ const throwers = {
 const callThrowers = `if (restarted) setTimeout(require('./store/index.cjs'), 1);
 setTimeout(require('./limiter/index.cjs'), 2000);`;
 
-it.each([
+itLong.each([
   {
     name: 'an error factory behind a helper',
     main: `const errorOf = (text) => new Error(text);

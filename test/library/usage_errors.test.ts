@@ -18,6 +18,7 @@ import { runSimTest } from '../../sim/api/sim_test.ts';
 import { runUserScript } from '../../sim/world/script.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
+import { itLong, sample } from '../runs.ts';
 
 const usual = "name: 'mine', clients: 1, durationMs: 100, *nemesis() {}";
 
@@ -76,7 +77,7 @@ it('a scenario without a default export is rejected', () => {
   );
 });
 
-it.each(['', 'machines: { a: callback(() => ({})) },'])(
+it.each(sample(['', 'machines: { a: callback(() => ({})) },'], 2))(
   'calling a helper script without yield* fails the run: %s',
   (system) => {
     const busy = system === '' ? "client.put('a', '1')" : 'client.request(1, {})';
@@ -162,7 +163,7 @@ const lossyStore = (more: string): string => `const no = Symbol.for('detcd: impo
     *workload(client) { yield* client.sleep(50); yield* client.request(1, { value: 1 }); yield* client.request(1, {}); }, durationMs: 1000,
     ${more} }`;
 
-it.each([
+const protocolErrors: readonly (readonly [fields: string, message: string])[] = [
   ['', 'FAILED  history/linearizability'],
   [
     'model: { initial: null, step: () => Promise.resolve(null) }',
@@ -180,7 +181,9 @@ it.each([
     "machines: { a: callback(({ disk }) => disk.write('a', { a: 1 })) }",
     'expected a string or bytes as file contents',
   ],
-])('a callback protocol fails with %s', (more, message) => {
+];
+
+it.each(sample(protocolErrors, 5))('a callback protocol fails with %s', (more, message) => {
   const { code, out, err } = ran(lossyStore(more));
   expect([code === 0, out + err]).toEqual([false, expect.stringContaining(message)]);
 });
@@ -205,7 +208,7 @@ it('a syntax error is reported with its line, and File and Event use the machine
   expect(simulated({ 'a.js': stamps }).lines).toEqual(['0 0']);
 });
 
-it.each([
+itLong.each([
   ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
   ["*workload() {}, nemesis: { faults: ['service'] }", 'no targeted service has faults of its own'],
   ["*workload() {}, nemesis: { machines: ['z'] }", '`nemesis.machines`: there is no machine "z"'],
@@ -215,7 +218,7 @@ it.each([
   expect([code, err]).toEqual([2, expect.stringContaining(message)]);
 });
 
-it("a test's trace replays from the CLI once a file names its scenario", () => {
+itLong("a test's trace replays from the CLI once a file names its scenario", () => {
   const folder = project({
     'idle.mjs': "export default { name: 'idle', durationMs: 1000, *workload() {} };",
   });
@@ -224,7 +227,7 @@ it("a test's trace replays from the CLI once a file names its scenario", () => {
   expect(detcdIn(folder, 'replay', 'trace.detcd', '--scenario', './idle.mjs').out).toContain('identical');
 });
 
-it('a test file is not mistaken for a scenario', () => {
+itLong('a test file is not mistaken for a scenario', () => {
   const folder = project({ 'a.test.mjs': "import { test } from 'node:test'; test('plain', () => {});" });
   expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('declares no simTest');
 });

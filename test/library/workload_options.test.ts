@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import * as api from '../../scenarios/api.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { run } from '../../sim/api/library.ts';
+import { itLong } from '../runs.ts';
 
 const { mixedRegisters, etcdTrafficRange, etcdMixes, kubernetesMixes } = api;
 
@@ -22,7 +23,7 @@ it.each([
   expect(() => create(options)).toThrow(`\`${field}\``);
 });
 
-it("the built-in workloads pass the checks of a user's calls", () => {
+itLong("the built-in workloads pass the checks of a user's calls", () => {
   const { workload } = catalogue.find(({ name }) => name === 'compaction-storm') as api.EtcdScenario;
   const others = [
     api.multiKeyTxns(),

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { capacity, multiraftScenarios } from '../../scenarios/models/multiraft_scenarios.ts';
 import { applyCommand, type Range, splitOff } from '../../scenarios/models/percolator.ts';
-import { isThorough, runs } from '../runs.ts';
+import { isThorough, runs, sample } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { runScenario } from '../../sim/run/run.ts';
 
-it.each(multiraftScenarios)(
+it.each(sample(multiraftScenarios, ({ name }) => name === 'multiraft-bank'))(
   '$name keeps its guarantees, and shows write skew only under snapshot isolation',
   (scenario) => {
     const infos = Array.from(

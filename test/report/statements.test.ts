@@ -24,6 +24,7 @@ import {
   type RunModel,
 } from '../viz/page_model.ts';
 import { shop, writer } from './programs.ts';
+import { sample } from '../runs.ts';
 
 const raftTerms = /\b(?:term|follower|leader|candidate|commit|entries|index|revision)\b/;
 
@@ -123,12 +124,14 @@ const gossip = callback(({ number, send, after }) => {
 const listed = (name: string) => (): CompleteScenario => findScenario(name) as CompleteScenario;
 
 describe('under random faults', () => {
-  it.each([
+  const systems: readonly (readonly [string, () => CompleteScenario])[] = [
     ['callback programs without roles', () => withDefaults({ machines: { peer: gossip } }, 'gossip')],
     ['callback programs with roles', listed('redis-failover')],
     ['Node programs', () => scenarioOf(shop, { nemesis: {} })],
     ['etcd', listed('power-failure')],
-  ])('every statement about %s agrees with the trace', (_, create) => {
+  ];
+
+  it.each(sample(systems, 3))('every statement about %s agrees with the trace', (_, create) => {
     const scenario = create();
     const property = fc.property(fc.nat(1_000_000), (seed) => {
       const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));

@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { recordOutcome, type TestOutcome } from '../../sim/api/suite_index.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
+import { itLong } from '../runs.ts';
 
 const node = (folder: string, ...args: string[]) =>
   promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, VITEST: undefined } });
@@ -55,7 +56,7 @@ it('replaces an outcome, and drops those of a changed or deleted test file', () 
   expect(readdirSync(join(folder, 'runs/.tests'))).toHaveLength(2);
 });
 
-it('loses no outcome when processes write at the same time', async () => {
+itLong('loses no outcome when processes write at the same time', async () => {
   const module = pathToFileURL(join(root, 'dist/sim/api/suite_index.js')).href;
   const folder = project({
     'write.mjs': `import { recordOutcome } from '${module}';

@@ -5,6 +5,7 @@ import { v2HistoryBytesMax, v2TreeBytesMax } from '../../core/limits.ts';
 import { applyV2, bytesAddedBy, makeV2Request, type V2Request } from '../../core/store/v2/request.ts';
 import { V2Store } from '../../core/store/v2/store.ts';
 import { LocalCluster } from './local_cluster.ts';
+import { itLong } from '../runs.ts';
 
 function request(method: string, path: string, value = '', more: Partial<V2Request> = {}): V2Request {
   return makeV2Request({
@@ -16,7 +17,7 @@ function request(method: string, path: string, value = '', more: Partial<V2Reque
   });
 }
 
-it('concurrent writes to deep paths cannot exceed the v2 size limit, and a delete frees space', () => {
+itLong('concurrent writes to deep paths cannot exceed the v2 size limit, and a delete frees space', () => {
   const cluster = new LocalCluster(1);
   const leader = cluster.elect();
   const bytesAfter = (...requests: V2Request[]): number => {

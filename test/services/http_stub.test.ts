@@ -12,6 +12,7 @@ import {
 } from '../../sim/api/library.ts';
 import { parseRequest } from '../../sim/services/http_stub/wire.ts';
 import { simulated } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
@@ -214,7 +215,7 @@ describe('the default nemesis', () => {
   const kindsOf = (given: ReturnType<typeof careless>): Set<string> =>
     new Set(seeds(10).flatMap((seed) => run(given, { seed }).faultSchedule.map(({ kind }) => kind)));
 
-  it('injects only the faults that a stub lists', () => {
+  itLong('injects only the faults that a stub lists', () => {
     expect(kindsOf(careless([]))).toEqual(new Set());
     expect(kindsOf(careless(['rateLimit', 'serverError']))).toEqual(new Set(['rateLimit', 'serverError']));
   });

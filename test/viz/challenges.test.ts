@@ -20,6 +20,7 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
+import { itLong, sample } from '../runs.ts';
 
 /** What a player does: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
@@ -74,7 +75,7 @@ const byId = (id: string): Challenge => challenges.find((each) => each.id === id
 describe.for(challenges)('the challenge $id', (challenge) => {
   const { solution = [], wrong = [] } = attempts[challenge.id] ?? {};
 
-  it.for([0, 1.3])(
+  it.for(sample([0, 1.3], 2))(
     'is solved within its budget after %s s, and so is the link to that solution',
     async (wait) => {
       const info = attempt(challenge, [wait, ...solution]);
@@ -89,7 +90,7 @@ describe.for(challenges)('the challenge $id', (challenge) => {
     },
   );
 
-  it('is not solved by waiting, or by the obvious attempts', () => {
+  itLong('is not solved by waiting, or by the obvious attempts', () => {
     expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({
       status: 'not violated',
       faults: 0,

@@ -11,6 +11,7 @@ import {
 } from '../../viz/model/cone.ts';
 import { TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
+import { runs } from '../runs.ts';
 
 const memberLanes = [1, 2, 3];
 
@@ -118,7 +119,7 @@ describe('the causal cone', () => {
         fc.constantFrom(0, 1, 3, Infinity),
         checkSearch,
       ),
-      { numRuns: 12 },
+      { numRuns: runs(3, 12) },
     );
   });
 

@@ -5,6 +5,7 @@ import { keyTracks } from '../../viz/model/operations.ts';
 import { type WatchFlaw, watchTracks } from '../../viz/model/watches.ts';
 import { runningModel } from './running_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
+import { itLong } from '../runs.ts';
 
 describe('lanes by key', () => {
   it('put each operation on one track of its key, without overlaps until tracks run out', () => {
@@ -67,7 +68,7 @@ const others = [
 ];
 
 describe('watch histories', () => {
-  it('have no anomalies in a run without bugs, despite delays and losses', () => {
+  itLong('have no anomalies in a run without bugs, despite delays and losses', () => {
     for (const scenario of ['slow-readers', 'watch-behind-snapshots']) {
       const tracks = watchTracks(runningModel(scenario, 3000));
       const points = tracks.flatMap((track) => track.points);

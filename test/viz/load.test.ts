@@ -7,6 +7,7 @@ import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { buffersOf, columnsOf, columnsOfTrace, inflated, modelOf, modelOfColumns } from './page_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
+import { itLong } from '../runs.ts';
 
 /** Normalizes the columns for comparison, because each reader may lay out the arguments differently. */
 function inOrder(columns: TraceColumns): unknown {
@@ -87,7 +88,7 @@ describe('reading a trace by columns', () => {
 });
 
 describe('the columns of a run', () => {
-  it('survive postMessage, with every buffer transferred', () => {
+  itLong('survive postMessage, with every buffer transferred', () => {
     const { info, trace } = syntheticRun({ events: 5000 });
     const columns = columnsOf(info, columnsOfTrace(trace));
     const transfer = buffersOf(columns);

@@ -20,6 +20,7 @@ import { requestOf } from '../../viz/worker/requests.ts';
 import { linkParams, modelOf } from './page_model.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcdLanes } from './lanes.ts';
+import { itLong } from '../runs.ts';
 
 const lanes = [
   { id: 0, kind: 'world', name: 'world' },
@@ -65,7 +66,7 @@ function addressOf(params: URLSearchParams): URL {
 }
 
 describe('a link to a run', () => {
-  it('round-trips any 50 menu faults in 2,000 characters', async () => {
+  itLong('round-trips any 50 menu faults in 2,000 characters', async () => {
     await fc.assert(
       fc.asyncProperty(anyList, async (faultSchedule) => {
         const spec: RunSpec = {

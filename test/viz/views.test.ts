@@ -13,6 +13,7 @@ import { remainingMs } from '../../viz/model/views.ts';
 import { showViolation } from '../../viz/panels/violation_panel.ts';
 import { explained, runWithViews } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';
+import { sample } from '../runs.ts';
 
 function requestOf(name: string, more: Partial<RunRequest> = {}): RunRequest {
   const scenario = findScenario(name);
@@ -26,15 +27,16 @@ function modelWithViews(request: RunRequest): RunModel {
 }
 
 describe('the views of machines', () => {
-  it.each(['recorded-majority-crash', 'lesson-lease-expiry', 'lesson-cut-redis'])(
-    'do not change a run of %s',
-    (name) => {
-      const request = requestOf(name, { durationMs: 2500 });
-      const { file, views } = runWithViews(request);
-      expect(views.length).toBeGreaterThan(0);
-      expect(file.info.digest).toBe(runScenario(request).info.digest);
-    },
-  );
+  it.each(
+    sample(['recorded-majority-crash', 'lesson-lease-expiry', 'lesson-cut-redis'], (name) =>
+      name.startsWith('lesson-'),
+    ),
+  )('do not change a run of %s', (name) => {
+    const request = requestOf(name, { durationMs: 2500 });
+    const { file, views } = runWithViews(request);
+    expect(views.length).toBeGreaterThan(0);
+    expect(file.info.digest).toBe(runScenario(request).info.digest);
+  });
 
   it('have etcd’s real election timers: they differ, and the first runs out when its member campaigns', () => {
     const run = modelWithViews(requestOf('lesson-leaders-die', { durationMs: 2500 }));

@@ -13,7 +13,7 @@ import { partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../sim/checkers/linearizability/register.ts';
 import { searchRegister } from '../../../sim/checkers/linearizability/register_search.ts';
 import { searchByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { runs } from '../../runs.ts';
+import { itLong, runs } from '../../runs.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { hasOrder } from './naive.ts';
 
@@ -214,7 +214,7 @@ describe('many clients on one register with repeated values', () => {
     }
   });
 
-  it('blame the mutated operation, even if the search was long', () => {
+  itLong('blame the mutated operation, even if the search was long', () => {
     const history = realHistory({ ...crowd, values: 20, unknownPer1000: 0 }, drawFrom(1));
     const target = history.find(({ id, input }) => id > 2000 && input.kind === 'get') as KvOperation;
     const outcome = { status: 'ok', output: { kind: 'get', value: 'unheard of' } } as const;

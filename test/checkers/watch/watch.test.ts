@@ -10,8 +10,9 @@ import {
   type WatchResponse,
 } from '../plain_history.ts';
 import { watchedHistory } from './real_watches.ts';
+import { runs } from '../../runs.ts';
 
-const runs = Number(process.env['DETCD_RUNS'] ?? 60);
+const numRuns = runs(15, 60);
 
 function broken(history: EtcdHistory, watches: readonly WatchRecord[]): WatchGuarantee[] {
   const store = checkStore({ operations: history.operations, watches: [] }, { stepsMax: 10_000 });
@@ -56,13 +57,13 @@ const mutants: Readonly<Record<string, Mutant>> = {
 describe('watches', () => {
   it('that receive the right events are accepted', () => {
     let events = 0;
-    for (let seed = 1; seed <= runs; seed++) {
+    for (let seed = 1; seed <= numRuns; seed++) {
       const history = watchedHistory(seed);
       expect(broken(history, history.watches), `seed ${seed}`).toEqual([]);
       for (const { responses } of history.watches)
         for (const response of responses) events += response.events?.length ?? 0;
     }
-    expect(events).toBeGreaterThan(runs * 10);
+    expect(events).toBeGreaterThan(numRuns * 10);
   });
 
   it.each(Object.keys(mutants))('are rejected where %s', (name) => {
@@ -75,7 +76,7 @@ describe('watches', () => {
         });
         expect(broken(history, watches)).not.toEqual([]);
       }),
-      { numRuns: runs },
+      { numRuns },
     );
   });
 

@@ -15,6 +15,7 @@ import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
+import { itLong } from '../../runs.ts';
 
 type SystemScenario = Scenario<{ store: CallbackService }>;
 
@@ -43,7 +44,7 @@ const responder = { onRequest: (_: unknown, respond: (response: unknown) => void
 const messages = ({ info }: RunFile): string[] => info.verdict.violations.map(({ message }) => message);
 
 describe('the example of docs/tutorials/write-a-protocol.md', () => {
-  it('fails under its scripted faults, and its trace replays', () => {
+  itLong('fails under its scripted faults, and its trace replays', () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
     expect(ran.err).toBe('');
@@ -99,14 +100,18 @@ describe('a callback program', () => {
     }
   });
 
-  it('cannot send to an unknown member or itself, send a function, or loop without time passing', () => {
-    const errorOf = (act: (machine: Machine) => void): string => {
-      const program = (machine: Machine): Program => ({ onRequest: () => act(machine) });
-      return run(tiny(program)).info.verdict.violations[0]?.message ?? '';
-    };
-    expect(errorOf(({ send }) => send(9, 'hello'))).toContain('n1 sends to 9; the others are 2, 3');
+  const errorOf = (act: (machine: Machine) => void): string => {
+    const program = (machine: Machine): Program => ({ onRequest: () => act(machine) });
+    return run(tiny(program)).info.verdict.violations[0]?.message ?? '';
+  };
+
+  itLong('cannot loop without time passing', () => {
     const loop = (machine: Machine): void => machine.after(0, () => loop(machine));
     expect(errorOf(loop)).toContain('virtual time cannot advance');
+  });
+
+  it('cannot send to an unknown member or itself, or send a function', () => {
+    expect(errorOf(({ send }) => send(9, 'hello'))).toContain('n1 sends to 9; the others are 2, 3');
     expect(errorOf(({ send }) => send(1, 'hello'))).toContain('n1 sends to itself');
     expect(errorOf(({ send }) => send(2, { at: [() => 1] }))).toContain(
       'a message.at: expected data, got a function',

@@ -6,8 +6,9 @@ import { describe, expect, it } from 'vitest';
 import { processes } from '../../../sim/run/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
+import { sample } from '../../runs.ts';
 
-it.each(['children.cjs', 'cluster.cjs', 'threads.cjs'])(
+it.each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));

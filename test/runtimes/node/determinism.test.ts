@@ -6,6 +6,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { expect, it } from 'vitest';
 import { differenceLines } from '../../../sim/api/run_files.ts';
 import { simulated } from './project.ts';
+import { itLong } from '../../runs.ts';
 
 const testdata = (name: string): string => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 
@@ -21,7 +22,7 @@ it.for([{}, { TZ: 'America/New_York' }, { TZ: 'Asia/Kathmandu', LANG: 'en_IN.UTF
   },
 );
 
-it('keys and signatures are valid, and follow the seed', () => {
+itLong('keys and signatures are valid, and follow the seed', () => {
   const files = { 'a.mjs': readFileSync(testdata('crypto.mjs'), 'utf8') };
   const [first, repeated, other] = ['1', '1', '2'].map((seed) => simulated(files, {}, { seed }));
   expect([first?.violations, first?.info.warnings, first?.lines.length]).toEqual([[], undefined, 24]);

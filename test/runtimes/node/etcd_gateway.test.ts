@@ -6,6 +6,7 @@ import type { Scenario } from '../../../sim/run/scenario.ts';
 import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
 import { etcd, type EtcdState } from '../../../sim/services/etcd/service.ts';
 import { simulated } from './project.ts';
+import { itLong } from '../../runs.ts';
 
 const prelude = `
   const get = (path, init, host = 'etcd') => fetch('http://' + host + ':2379' + path, init).then((response) => response.text());
@@ -66,7 +67,7 @@ it('the history checkers and the invariants catch an injected bug', () => {
   );
 });
 
-it('a series of timeouts on an isolated member is no liveness violation', () => {
+itLong('a series of timeouts on an isolated member is no liveness violation', () => {
   const code = `for (let i = 0; i < 60; i++, await sleep(40)) post('kv/put', { key, value }, 'n3');`;
   const { violations } = runClient(code, {
     durationMs: 15_000,
@@ -94,7 +95,7 @@ it('attributes calls to the user of their token', () => {
   );
 });
 
-it('a program may use a lease id again', () => {
+itLong('a program may use a lease id again', () => {
   const { info } = runClient(`
     for (const TTL of [60, 2, 2, 60]) {
       await post('lease/grant', { ID: 7, TTL });
@@ -107,7 +108,7 @@ it('a program may use a lease id again', () => {
   expect([info.verdict.passed, info.verdict.violations]).toEqual([true, []]);
 });
 
-it.each(['1', '2'])('a real client library under random faults passes and replays: seed %s', (seed) => {
+itLong.each(['1', '2'])('a real client library under random faults passes and replays: seed %s', (seed) => {
   const files = { 'a.js': readFileSync(new URL('testdata/etcd_client.cjs', import.meta.url), 'utf8') };
   const run = (request: Partial<RunRequest>) =>
     simulated(

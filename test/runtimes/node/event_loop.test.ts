@@ -5,6 +5,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { simulated } from './project.ts';
+import { isThorough } from '../../runs.ts';
 
 /** Reads heartbeats, and logs when it misses them for a second. */
 const watcher = (port: number, host: string): string => `
@@ -29,24 +30,30 @@ it('after a pause, an overdue timer fires before the waiting data is read', () =
   expect(logs.filter(({ atMs }) => atMs > 5000).map(({ text }) => text)).toEqual(['timer']);
 });
 
-it.runIf(process.platform === 'linux')('the real Node does the same after SIGSTOP', async () => {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const child = spawn(process.execPath, ['-e', watcher((server.address() as AddressInfo).port, '127.0.0.1')]);
-  onTestFinished(() => void (child.kill('SIGKILL'), server.close()));
-  let output = '';
-  child.stdout.on('data', (text) => (output += String(text)));
-  const closed = once(child, 'close');
-  const [socket] = (await once(server, 'connection')) as [Socket];
-  socket.on('error', () => undefined);
-  await sleep(300);
-  child.kill('SIGSTOP');
-  await sleep(1100);
-  socket.write('.');
-  child.kill('SIGCONT');
-  await closed;
-  expect(output).toBe('timer\n');
-});
+it.runIf(isThorough && process.platform === 'linux')(
+  'the real Node does the same after SIGSTOP',
+  async () => {
+    const server = createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const child = spawn(process.execPath, [
+      '-e',
+      watcher((server.address() as AddressInfo).port, '127.0.0.1'),
+    ]);
+    onTestFinished(() => void (child.kill('SIGKILL'), server.close()));
+    let output = '';
+    child.stdout.on('data', (text) => (output += String(text)));
+    const closed = once(child, 'close');
+    const [socket] = (await once(server, 'connection')) as [Socket];
+    socket.on('error', () => undefined);
+    await sleep(300);
+    child.kill('SIGSTOP');
+    await sleep(1100);
+    socket.write('.');
+    child.kill('SIGCONT');
+    await closed;
+    expect(output).toBe('timer\n');
+  },
+);
 
 it('timers are usually less than a millisecond late, and sometimes several', () => {
   const { logs } = simulated({

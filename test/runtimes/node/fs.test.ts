@@ -11,6 +11,7 @@ import type { Scenario } from '../../../sim/run/scenario.ts';
 import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
 import type { DiskFaultSettings } from '../../../sim/world/disk/faults.ts';
 import { project, simulated } from './project.ts';
+import { runs } from '../../runs.ts';
 
 const one = <const Value>(...values: Value[]) => fc.constantFrom(...values);
 const plain = one('a', 'b', 'd', 'e', 'd/a', 'd/e', 'e/a', 'd/e/a');
@@ -57,7 +58,7 @@ it.runIf(process.platform === 'linux')('random calls give the results and errors
     const expected = real.trimEnd().split('\n');
     for (const [i, line] of expected.entries()) expect(lines[i]).toBe(line);
   });
-  fc.assert(property, { numRuns: 8, endOnFailure: true });
+  fc.assert(property, { numRuns: runs(2, 8), endOnFailure: true });
 });
 
 /** Runs `body` as an async function with `fs` and `sleep`, on one machine that is never restarted. */

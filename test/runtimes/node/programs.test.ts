@@ -12,8 +12,9 @@ import type { Scenario } from '../../../sim/run/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
+import { sample } from '../../runs.ts';
 
-it.each(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'])(
+it.each(sample(['fs_objects.mjs', 'sockets.mjs', 'loop.cjs', 'phases.cjs'], (name) => name.endsWith('.cjs')))(
   '%s prints what it prints in the real Node',
   (name) => {
     const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));

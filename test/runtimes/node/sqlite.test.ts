@@ -7,6 +7,7 @@ import { argument } from '../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { project, simulated } from './project.ts';
 import { committing, keepsCommits, opening } from './sqlite_programs.ts';
+import { itLong, sample } from '../../runs.ts';
 
 const testdata = (name: string): string => readFileSync(new URL(`testdata/${name}`, import.meta.url), 'utf8');
 
@@ -14,7 +15,7 @@ describe('node:sqlite', () => {
   const files = { 'probe.mjs': testdata('node_sqlite.mjs') };
   const expected = testdata('node_sqlite.txt').trimEnd().split('\n');
 
-  it('gives the results and errors of the real Node', () => {
+  itLong('gives the results and errors of the real Node', () => {
     expect(simulated(files)).toMatchObject({ lines: expected, violations: [] });
   });
 
@@ -64,7 +65,7 @@ it('takes time and randomness from the run', () => {
   expect(other).not.toBe(first);
 });
 
-describe.each(['wal', 'delete'])('two processes with journal_mode = %s', (mode) => {
+describe.each(sample(['wal', 'delete'], 2))('two processes with journal_mode = %s', (mode) => {
   const pragma = `pragma journal_mode = ${mode}`;
 
   it('see each other, across checkpoints', () => {
@@ -111,7 +112,7 @@ it("reads another process's commit while a second connection holds the same read
   expect(lines).toEqual(['1']);
 });
 
-it('waits for a lock in virtual time in a worker thread', () => {
+itLong('waits for a lock in virtual time in a worker thread', () => {
   const { lines } = simulated({
     'app.cjs': `${opening('', 5000)}
       const { isMainThread, Worker } = require('node:worker_threads');

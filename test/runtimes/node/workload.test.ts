@@ -6,6 +6,7 @@ import { registerModel } from '../../../sim/api/checkers.ts';
 import { etcd, node, nodeWorkload, replay, run, type Scenario, shrink } from '../../../sim/api/library.ts';
 import type { ClientNote } from '../../../sim/run/logs.ts';
 import { project } from './project.ts';
+import { itLong } from '../../runs.ts';
 
 /** A register that a restart erases. It never responds to `/hang`. */
 const store = `let held = 'null';
@@ -84,7 +85,7 @@ it('overlapping operations are linearizable, and replay exactly', () => {
   expect(replay(result).differences).toEqual([]);
 });
 
-it('the model finds a lost write, and the shrinker removes the other operations', () => {
+itLong('the model finds a lost write, and the shrinker removes the other operations', () => {
   const { result } = runClients(
     `module.exports = async (client) => {
       await read(client);

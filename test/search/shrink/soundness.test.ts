@@ -18,6 +18,7 @@ import { runScenario } from '../../../sim/run/run.ts';
 import { type CandidateResult, tryCandidate } from '../../../sim/search/candidates.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shrink.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
+import { itLong } from '../../runs.ts';
 
 /** Works forever. With the bug, it stops once it finds the mark of an earlier start. */
 const worker = (hasBug: boolean) =>
@@ -129,7 +130,7 @@ it('removes all faults with its first attempt if none is needed', () => {
   expect(shrunk({ ...base, check: () => false }, { attempts: 1 }).after.faultSchedule).toEqual([]);
 });
 
-it('gives one result for each budget, however many candidates run in parallel', () => {
+itLong('gives one result for each budget, however many candidates run in parallel', () => {
   const given = { ...base, ...lacksProgress['too little work'] };
   const ahead: ShrinkOptions['parallel'] = ({ target }) => {
     const results = new Map<string, CandidateResult>();

@@ -15,6 +15,7 @@ import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
 import { withStoredFaults } from '../../fault_schedules.ts';
 import { clusterOf } from '../../../sim/services/etcd/service.ts';
+import { itLong } from '../../runs.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
 const whole = runScenario(request);
@@ -53,16 +54,19 @@ describe('seeking', () => {
     }
   });
 
-  it('simulates at most one keyframe interval after a refill, and keeps a bounded number of worlds', () => {
-    const timeline = filled(6);
-    const events = straightRun(3000 * nsPerMs).length;
-    for (const atNs of times) {
-      // Allow a margin of 400 events, because the timeline first surveys the run in steps and can place
-      // keyframes only at their boundaries.
-      expect(timeline.seek(atNs).ranEvents).toBeLessThanOrEqual(events / 6 + 400);
-      while (timeline.refill()) expect(timeline.worlds).toBeLessThanOrEqual(8);
-    }
-  });
+  itLong(
+    'simulates at most one keyframe interval after a refill, and keeps a bounded number of worlds',
+    () => {
+      const timeline = filled(6);
+      const events = straightRun(3000 * nsPerMs).length;
+      for (const atNs of times) {
+        // Allow a margin of 400 events, because the timeline first surveys the run in steps and can place
+        // keyframes only at their boundaries.
+        expect(timeline.seek(atNs).ranEvents).toBeLessThanOrEqual(events / 6 + 400);
+        while (timeline.refill()) expect(timeline.worlds).toBeLessThanOrEqual(8);
+      }
+    },
+  );
 
   it('spaces keyframes evenly by events', () => {
     const { keyframeTimesNs: placesNs } = filled(6);
@@ -147,7 +151,7 @@ describe('seeking', () => {
     expect(timeline.seek(900 * nsPerMs).ranNs).toBe(900 * nsPerMs);
   });
 
-  it('stops at the early end of a run that has a violation', () => {
+  itLong('stops at the early end of a run that has a violation', () => {
     const broken: RunRequest = {
       scenario: tiny,
       seed: '3',
@@ -193,7 +197,7 @@ describe('a fork', () => {
     },
   );
 
-  it('is the same from a schedule, from time 0 and from a keyframe', () => {
+  itLong('is the same from a schedule, from time 0 and from a keyframe', () => {
     for (const rest of ['recorded', 'nothing'] as const) {
       const fork = {
         atNs,

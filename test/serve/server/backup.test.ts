@@ -6,6 +6,7 @@ import { statusOf } from '../../../cli/ctl/snapshot.ts';
 import { snapshotChunks } from '../../../core/serve/endpoints/grpc.ts';
 import { readDatabase } from '../../../core/storage/backend/database.ts';
 import { withDetcd } from './in_process_detcd.ts';
+import { itLong } from '../../runs.ts';
 
 describe('a client snapshot', () => {
   it('is consistent and has all acknowledged writes despite concurrent writes and defragmentation', async () => {
@@ -48,7 +49,7 @@ describe('a client snapshot', () => {
     });
   });
 
-  it('closes its read transaction when abandoned', async () => {
+  itLong('closes its read transaction when abandoned', async () => {
     await withDetcd({}, async ({ served: { host } }) => {
       const pieces = snapshotChunks(host, undefined);
       await pieces.next();

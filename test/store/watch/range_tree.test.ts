@@ -2,6 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ByteString } from '../../../core/base/bytes.ts';
 import { RangeTree } from '../../../core/store/watch/watchable_store.ts';
+import { runs } from '../../runs.ts';
 
 const letters = 'abcdefgh';
 const key = fc.integer({ min: 0, max: letters.length - 1 }).map((i) => letters[i] as ByteString);
@@ -42,7 +43,7 @@ describe('range tree against a list', () => {
           }
         }
       }),
-      { numRuns: 60 },
+      { numRuns: runs(12, 60) },
     );
   });
 

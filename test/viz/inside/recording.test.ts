@@ -9,6 +9,7 @@ import type { RecordRequest } from '../../../viz/model/worker_protocol.ts';
 import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
 import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
+import { sample } from '../../runs.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
 const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>
@@ -58,7 +59,7 @@ describe('the recording of a member', () => {
     );
   });
 
-  it.for(['crash-storm', 'defrag-storm'])(
+  it.for(sample(['crash-storm', 'defrag-storm'], (name) => name === 'defrag-storm'))(
     'of %s changes nothing in the run, and has captions in both languages',
     (scenario) => {
       const request = requestOf({ scenario, seed: '1', options: { durationMs: 4000, clients: 1 } });
@@ -85,21 +86,20 @@ describe('cutting the power', () => {
   };
   const kinds = kindsOf(leader);
 
-  it.for(kinds.slice(0, kinds.indexOf('metaSynced') + 1).map((kind, index) => ({ kind, index })))(
-    'after $kind leaves exactly what that step showed on disk',
-    ({ kind, index }) => {
-      const fork = cutAt(index, 'drop');
-      const { state, atNs } = leader.recording.steps[index] as MemberStep;
-      const crashIndex = kindsOf(fork).indexOf('crash');
-      expect(crashIndex).toBe(kind === 'request' ? index : index + 1);
-      expect(kindsOf(fork).slice(0, crashIndex)).toEqual(kinds.slice(0, crashIndex));
-      expect(first(fork, 'crash').atNs - atNs).toBeLessThanOrEqual(1);
-      const restarted = first(fork, 'readWal').state.memory;
-      const durable = state.wal.records.findLast(({ entry, isDurable }) => entry !== undefined && isDurable);
-      expect(restarted?.entries.at(-1)).toEqual(durable?.entry);
-      expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
-    },
-  );
+  const steps = kinds.slice(0, kinds.indexOf('metaSynced') + 1).map((kind, index) => ({ kind, index }));
+
+  it.for(sample(steps, 3))('after $kind leaves exactly what that step showed on disk', ({ kind, index }) => {
+    const fork = cutAt(index, 'drop');
+    const { state, atNs } = leader.recording.steps[index] as MemberStep;
+    const crashIndex = kindsOf(fork).indexOf('crash');
+    expect(crashIndex).toBe(kind === 'request' ? index : index + 1);
+    expect(kindsOf(fork).slice(0, crashIndex)).toEqual(kinds.slice(0, crashIndex));
+    expect(first(fork, 'crash').atNs - atNs).toBeLessThanOrEqual(1);
+    const restarted = first(fork, 'readWal').state.memory;
+    const durable = state.wal.records.findLast(({ entry, isDurable }) => entry !== undefined && isDurable);
+    expect(restarted?.entries.at(-1)).toEqual(durable?.entry);
+    expect(restarted?.consistentIndex).toBe(state.database.consistentIndex);
+  });
 
   it('keeps an unsynced entry if the user chooses so', () => {
     const index = kinds.indexOf('walWrite');

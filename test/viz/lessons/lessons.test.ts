@@ -24,6 +24,7 @@ import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
+import { itLong, sample } from '../../runs.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
@@ -57,7 +58,7 @@ describe('lessons', () => {
     expect(new Set(steps.map(({ question }) => question.right)).size).toBeGreaterThan(1);
   });
 
-  it.each(short)('$id holds at every step', (lesson) => {
+  it.each(sample(short, 4))('$id holds at every step', (lesson) => {
     checkLesson(lesson);
   });
 
@@ -72,7 +73,7 @@ describe('lessons', () => {
       )
       .join(' ');
 
-  it('on snapshots quote numbers that match the scenario', () => {
+  itLong('on snapshots quote numbers that match the scenario', () => {
     checkLesson(snapshotInstall);
     expect(findScenario('lesson-snapshot')).toMatchObject({
       machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
