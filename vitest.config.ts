@@ -3,6 +3,10 @@ import { withCompiled } from './test/compiled.ts';
 import './test/etcd_process.ts';
 import { patientExpect } from './test/timeouts.ts';
 
+// Most tests end before V8's optimizing compiler pays off, so raise its threshold. That saves up to a quarter
+// of the CPU time. Later versions of Node do not have this flag.
+const execArgv = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : [];
+
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
@@ -25,5 +29,6 @@ export default withCompiled({
     isolate: false,
     // Vitest leaves a core free, which is half of a small machine.
     maxWorkers: '100%',
+    execArgv,
   },
 });

@@ -1,6 +1,7 @@
 /** How much each tier tests: a little in `npm test`, and everything in `npm run test:long`. */
 import { it } from 'vitest';
 
+/** The number of cases for every property test, if the user has set one. */
 const given = process.env['DETCD_RUNS'];
 
 /**

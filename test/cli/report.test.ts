@@ -11,6 +11,8 @@ import { detcdHere } from './run_here.ts';
 import { sample } from '../runs.ts';
 
 const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out'];
+/** The scenarios that `npm test` runs: two of etcd, and one of another system. */
+const quickScenarios = new Set(['crash-storm', 'leader-isolated', 'redis-failover']);
 const verdictLine = /^(?:PASSED|FAILED|INCONCLUSIVE) {2}/;
 
 /** The report as `detcd run` prints it when it has written its files. */
@@ -20,13 +22,16 @@ function reportLines(info: RunInfo): string[] {
 }
 
 describe('the report of a run', () => {
-  it.each(sample(allScenarios, 12))('fits 24 lines and ends with the verdict for $name', (scenario) => {
-    const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
-    const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
-    const lines = reportLines(info);
-    expect(lines.at(-4)).toMatch(/^PASSED /);
-    expect(lines.length).toBeLessThanOrEqual(24);
-  });
+  it.each(sample(allScenarios, ({ name }) => quickScenarios.has(name)))(
+    'fits 24 lines and ends with the verdict for $name',
+    (scenario) => {
+      const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
+      const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
+      const lines = reportLines(info);
+      expect(lines.at(-4)).toMatch(/^PASSED /);
+      expect(lines.length).toBeLessThanOrEqual(24);
+    },
+  );
 
   it('explains each violated property once, with the root cause next to the verdict', () => {
     const { info } = runScenario({

@@ -12,6 +12,7 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import { finish, runMs } from './simulated.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
+import { itLong } from '../runs.ts';
 
 /** A finished run with every kind of operation. The tests below corrupt parts of its history. */
 function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () => Verdict } {
@@ -124,7 +125,7 @@ describe('a corrupted history', () => {
     expect(statuses(verdict())['watch/unique']).toBe('violated');
   });
 
-  it('with a wrongly sorted range fails, inside or outside a txn', () => {
+  itLong('with a wrongly sorted range fails, inside or outside a txn', () => {
     const { cluster, verdict } = ended('4');
     finish(cluster, 1, function* ({ etcd }) {
       const all = { key: bytes('\0'), range_end: bytes('\0') };

@@ -59,7 +59,7 @@ const mixes = {
 const tried = Object.entries(mixes).slice(0, runs(1, 3));
 
 describe.each(tried)('%s', (_name, mixed) => {
-  it('sends a slow cluster fewer requests in a closed loop than in an open loop', () => {
+  itLong('sends a slow cluster fewer requests in a closed loop than in an open loop', () => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
     const [openWell, openSlow] = [lateCalls(mixed('open'), false), lateCalls(mixed('open'), true)];
@@ -185,7 +185,7 @@ describe('multi-key txns', () => {
   });
 });
 
-it('the hot keys scenario repeatedly deposes the leader', () => {
+itLong('the hot keys scenario repeatedly deposes the leader', () => {
   const { summary, verdict } = runScenario({
     scenario: hotKeys,
     seed: '1',

@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-/** The long tests, plus the property tests that take their case count from runs.ts, which is higher here. */
+/** The long tests, plus the quick tests that import runs.ts. Those run more cases here. */
 const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path.replaceAll(sep, '/')}`)
   // Oracle and engine tests have their own suites.

@@ -131,14 +131,17 @@ describe('under random faults', () => {
     ['etcd', listed('power-failure')],
   ];
 
-  it.each(sample(systems, 3))('every statement about %s agrees with the trace', (_, create) => {
-    const scenario = create();
-    const property = fc.property(fc.nat(1_000_000), (seed) => {
-      const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));
-      for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary]) check(model);
-    });
-    fc.assert(property, { numRuns: 2, endOnFailure: true });
-  });
+  it.each(sample(systems, ([name]) => name.startsWith('callback')))(
+    'every statement about %s agrees with the trace',
+    (_, create) => {
+      const scenario = create();
+      const property = fc.property(fc.nat(1_000_000), (seed) => {
+        const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));
+        for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary]) check(model);
+      });
+      fc.assert(property, { numRuns: 2, endOnFailure: true });
+    },
+  );
 });
 
 describe('a run of Node programs', () => {

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { httpStub, type Nemesis, run, type Scenario } from '../../sim/api/library.ts';
 import { simulated } from '../runtimes/node/project.ts';
+import { itLong } from '../runs.ts';
 
 /** Partitions the first two machines from 1 s until the recovery phase. */
 function* partition(nemesis: Nemesis) {
@@ -27,7 +28,7 @@ const backingOff = `await sleep(2000);
   console.log('done');`;
 const isDone: Scenario['eventually'] = { done: ({ logs }) => logs('done').length > 0 };
 
-it('recovery waits for a retransmission that is due after `recoveryMs`', () => {
+itLong('recovery waits for a retransmission that is due after `recoveryMs`', () => {
   const app = `await (await fetch('http://api/')).text(); await sleep(1500); await fetch('http://api/'); console.log('done');`;
   const { violations, logs } = withApi(app, {
     durationMs: 30_000,

@@ -68,7 +68,7 @@ describe('trace file', () => {
           ...trace.causes.subarray(0, trace.length),
         ]);
       }),
-      { numRuns: runs(3, 600) },
+      { numRuns: runs(8, 600) },
     );
   });
 

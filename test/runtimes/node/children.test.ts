@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { processes } from '../../../sim/run/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
-import { sample } from '../../runs.ts';
+import { itLong, sample } from '../../runs.ts';
 
 it.each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',
@@ -52,7 +52,7 @@ describe('a cluster under faults', () => {
   });
 });
 
-it('threads that block and are killed with their process give the same run twice', () => {
+itLong('threads that block and are killed with their process give the same run twice', () => {
   const files = {
     'a.js': `const { Worker, isMainThread, workerData } = require('worker_threads');
       const shared = workerData ?? new Int32Array(new SharedArrayBuffer(4));

@@ -252,7 +252,7 @@ it('a tree matches a sorted map across commits and restarts, and leaks no page',
         }
       },
     ),
-    { numRuns: runs(20, 300) },
+    { numRuns: runs(8, 300) },
   );
   expect(seen.reused).toBeGreaterThan(0);
   expect(seen.levels).toBeGreaterThan(0);

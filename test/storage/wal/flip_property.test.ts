@@ -122,7 +122,7 @@ describe('a flipped bit in a log is detected or harmless', () => {
           flipEach(bench, path, [...bits.map((bit) => bit % size), ...range(size - 128, size)]);
         },
       ),
-      { numRuns: runs(15, 1500) },
+      { numRuns: runs(5, 1500) },
     );
   });
 });

@@ -9,7 +9,7 @@ import type { RecordRequest } from '../../../viz/model/worker_protocol.ts';
 import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
 import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
-import { sample } from '../../runs.ts';
+import { itLong, sample } from '../../runs.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
 const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>
@@ -107,7 +107,7 @@ describe('cutting the power', () => {
     expect(first(cutAt(index, 'keep'), 'readWal').state.memory?.entries.at(-1)?.label).toBe('put x = 2');
   });
 
-  it('is a run that passes every check, and that a link reproduces', async () => {
+  itLong('is a run that passes every check, and that a link reproduces', async () => {
     const fork = cutAt(kinds.indexOf('response'), 'drop');
     expect(runScenario(requestOf(fork.request.spec)).info.verdict.passed).toBe(true);
     const index = kindsOf(fork).indexOf('crash');

@@ -58,9 +58,12 @@ describe('lessons', () => {
     expect(new Set(steps.map(({ question }) => question.right)).size).toBeGreaterThan(1);
   });
 
-  it.each(sample(short, 4))('$id holds at every step', (lesson) => {
-    checkLesson(lesson);
-  });
+  it.each(sample(short, (lesson) => lesson === election || lesson === leaseExpiry))(
+    '$id holds at every step',
+    (lesson) => {
+      checkLesson(lesson);
+    },
+  );
 
   it.each([election, leaseExpiry])('$id can continue live from where it ends', (lesson) => {
     checkEnd(lesson);
