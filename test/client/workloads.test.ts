@@ -13,7 +13,7 @@ import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { isThorough, itLong, sample } from '../runs.ts';
+import { itLong, sample } from '../runs.ts';
 
 type Range = typeof etcdTrafficRange;
 
@@ -35,10 +35,10 @@ function stormy(range: Range, traffic: Workload): EtcdScenario {
   return { ...crashStorm, name: 'stormy', clients: 6, durationMs: 4000, workload };
 }
 
-/** The workloads to test. `npm test` runs every third one, and the thorough suite runs all. */
-const tried = traffics.filter((_, position) => isThorough || position % 3 === 0);
+/** The workloads to test. `npm test` runs every sixth one, and the thorough suite runs all. */
+const tried = sample(traffics, 6);
 
-describe.each(sample(tried, 2))('%s under repeated crashes', (_name, range, traffic) => {
+describe.each(tried)('%s under repeated crashes', (_name, range, traffic) => {
   const scenario = stormy(range, traffic);
 
   it('passes, and gives the same run for the same seed', () => {
