@@ -3,7 +3,7 @@ import { withCompiled } from './test/compiled.ts';
 import './test/etcd_process.ts';
 import { patientExpect } from './test/timeouts.ts';
 
-// Most tests end before V8's optimizing compiler pays off, so raise its threshold. That saves up to a quarter
+// Most tests end before V8's optimizing compiler pays off, so raise its threshold. That saves 10 to 25 %
 // of the CPU time. Later versions of Node do not have this flag.
 const execArgv = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : [];
 
