@@ -112,6 +112,10 @@ const requireOnlyInNode = {
 const assets = {
   // For core/serve/endpoints/reflection.ts.
   'reflection.proto': '@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto',
+  // For sim/runtimes/node/loader, which loads it synchronously and only on demand.
+  'babel_parser/index.cjs': '@babel/parser/lib/index.js',
+  'babel_parser/package.json': '@babel/parser/package.json',
+  'babel_parser/LICENSE': '@babel/parser/LICENSE',
   // For sim/runtimes/node/sqlite. The package itself asks for Node 22, but only its JavaScript needs that.
   'sqlite3.wasm': '@sqlite.org/sqlite-wasm/dist/sqlite3.wasm',
   'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import { DataLock, DataLockHeldError } from '../../../core/serve/host/data_lock.
 import { ReadOnlyDisk } from '../../../core/serve/host/disk.ts';
 import { ResponseQueue, InputQueue } from '../../../core/serve/host/member_host.ts';
 import { LineLog, RealClock } from '../../../core/serve/host/ports.ts';
+import { hasOracle } from '../../oracle.ts';
 
 let root = '';
 beforeEach(() => {
@@ -150,7 +152,10 @@ describe('RealClock', () => {
 });
 
 describe('DataLock', () => {
-  it('is exclusive until released', () => {
+  // macOS and Windows have no `flock`. Without it, the lock keeps out only other detcd processes.
+  const hasFlock = hasOracle('flock', spawnSync('flock', ['--version']).status === 0, 'install util-linux');
+
+  it.runIf(hasFlock)('is exclusive until released', () => {
     const lock = DataLock.take(root);
     expect(() => DataLock.take(root)).toThrow(`the data directory ${root} is used by another process`);
     expect(() => DataLock.take(root)).toThrow(DataLockHeldError);
@@ -158,7 +163,7 @@ describe('DataLock', () => {
     DataLock.take(root).release();
   });
 
-  it('covers the database file that etcd locks', () => {
+  it.runIf(hasFlock)('covers the database file that etcd locks', () => {
     mkdirSync(join(root, 'member/snap'), { recursive: true });
     writeFileSync(join(root, 'member/snap/db'), '');
     const lock = DataLock.take(root);

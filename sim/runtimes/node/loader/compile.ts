@@ -6,10 +6,12 @@
  * output of the two transforms is also cached on disk.
  */
 import { createRequire, SourceMap, type SourceMapPayload } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import type * as Babel from '@babel/parser';
 import type * as Swc from '@swc/wasm';
 import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
+import { packageRoot } from '../../../../core/serve/config/package_root.ts';
 import { cachedOnDisk } from '../disk_cache.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
@@ -191,9 +193,12 @@ function runSwc({ filename, text }: Source, options: TsConfigJson.CompilerOption
   }
 }
 
+/** The build's copy of @babel/parser. As a dependency, it would install 5 MB more that it never loads. */
+const parserDirectory = fileURLToPath(new URL('dist/program/babel_parser', packageRoot));
+
 function transformEsm(filename: string, text: string): ModuleRecord {
   // An `import` would make every run load the parser, and Node would first scan it for its export names.
-  const { parse } = requireReal('@babel/parser') as typeof Babel;
+  const { parse } = requireReal(`${parserDirectory}/index.cjs`) as typeof Babel;
   try {
     const { program } = parse(text, {
       sourceType: 'module',
@@ -213,7 +218,7 @@ let knownInputs: readonly unknown[] | undefined;
 /** Returns what identifies the transforms in a cache key. */
 function transformInputs(): readonly unknown[] {
   return (knownInputs ??= [
-    ...['@swc/wasm', '@babel/parser'].map((name) => requireReal(`${name}/package.json`).version),
+    ...['@swc/wasm', parserDirectory].map((name) => requireReal(`${name}/package.json`).version),
     ...[EsmTransform, translate, runSwc, transformEsm].map(String),
   ]);
 }
