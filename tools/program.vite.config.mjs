@@ -145,6 +145,20 @@ const sharedHiddenClasses = {
 };
 
 /**
+ * A stack trace needs only positions, and the sources would triple the size of the maps. They are emptied and not
+ * omitted, because vitest warns about each map whose sources it cannot find if a project links to detcd.
+ */
+const mapsWithoutSources = {
+  name: 'maps-without-sources',
+  generateBundle(_, bundle) {
+    for (const file of Object.values(bundle).filter(({ fileName }) => fileName.endsWith('.map'))) {
+      const map = JSON.parse(file.source);
+      file.source = JSON.stringify({ ...map, sourcesContent: map.sources.map(() => '') });
+    }
+  },
+};
+
+/**
  * Returns the configuration for one bundle. `input` maps the names of its files to their entry points, and
  * `chunks` is the directory for the code that they share.
  */
@@ -152,7 +166,7 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
   return {
     root,
     publicDir: false,
-    plugins: [sharedHiddenClasses, hpackBuffers, requireOnlyInNode, ...plugins],
+    plugins: [sharedHiddenClasses, hpackBuffers, requireOnlyInNode, mapsWithoutSources, ...plugins],
     ssr: { noExternal: bundled },
     build: {
       ssr: true,
@@ -177,7 +191,6 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
           // Keeps the source names in stack traces.
           minifyInternalExports: false,
           minify: false,
-          // A stack trace needs only positions. The sources would triple the size of the maps.
           sourcemapExcludeSources: true,
           // Keep the sources' paths under dist/program, because detcd uses that prefix to tell its own stack
           // frames from a user's.

@@ -23,6 +23,12 @@ it('an object that starts with a spread and has more properties spreads null fir
   expect(code.split('...null').length - 1).toBe(firstSpreads.length);
 });
 
+it('source maps have an empty text for each source', () => {
+  const { sources, sourcesContent } = JSON.parse(readFileSync(`${library}.map`, 'utf8'));
+  expect(sources).toContain('sim/api/library.ts');
+  expect(sourcesContent).toEqual(sources.map(() => ''));
+});
+
 it('bundled packages use nothing that Node has deprecated', () => {
   const load = `await import(${JSON.stringify(pathToFileURL(library))})`;
   const args = ['--throw-deprecation', '--input-type=module', '--eval', load];
