@@ -3,9 +3,10 @@
  * because most of them import the simulator.
  */
 import { CommanderError } from 'commander';
-import { printError, printOut } from '../core/serve/host/printing.ts';
+import { printError, printOut } from '../core/host/printing.ts';
 import { version } from '../core/version.ts';
-import { describeInputError, exitCodes } from '../sim/api/errors.ts';
+import { exitCodes } from '../sim/report/exit_codes.ts';
+import { describeInputError } from '../sim/files/errors.ts';
 import { UsageError } from '../sim/base/usage_error.ts';
 import { CliCommand, type ExitCode } from './shared/command.ts';
 

@@ -8,7 +8,7 @@ export type {
   RunFacts,
   Workload,
   WorkloadClient,
-} from '../sim/services/etcd/scenario.ts';
+} from '../sim/services/etcd/workload/scenario.ts';
 export type { EtcdScenario } from '../sim/services/etcd/service.ts';
 export type {
   V2Request,
@@ -19,7 +19,7 @@ export type {
   V2WatchEvent,
   V2Action,
 } from '../sim/services/etcd/checkers/v2/operation.ts';
-export type { V2WatchRequest, V2WatchStart, OpenV2Watch } from '../sim/services/etcd/v2.ts';
+export type { V2WatchRequest, V2WatchStart, OpenV2Watch } from '../sim/services/etcd/workload/v2.ts';
 export { catalogue, findScenario } from './catalogue.ts';
 export { type RegistersOptions, mixedRegisters, registers } from './workloads/registers.ts';
 export { type KeyChoice, uniformKeys } from './workloads/traffic.ts';
@@ -115,4 +115,4 @@ export type { DefragmentResponse } from '../core/api/maintenance.ts';
 export type { ClientRequest, SuccessResponse } from '../core/api/rpcs.ts';
 export type { LeaseId, KeyValue } from '../core/store/mvcc/revision.ts';
 export type { WatchEvent, EventType, WatchFilter } from '../core/store/watch/messages.ts';
-export * from '../sim/services/etcd/recipes.ts';
+export * from '../sim/services/etcd/workload/recipes.ts';

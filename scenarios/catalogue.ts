@@ -1,29 +1,37 @@
-import type { CompleteScenario } from '../sim/run/scenario.ts';
+import type { CompleteScenario } from '../sim/run/scenario/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
 import { challengeScenarios } from './lessons/challenges.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
-import { catalogue } from './etcd/index.ts';
+import { catalogue as etcdScenarios } from './etcd/index.ts';
 import { leaderFailover } from './leader_failover.ts';
 import { comparingLessons } from './models/failover.ts';
 import { modelScenarios } from './models/index.ts';
 import { leaderRemovesItself } from './upstream/leader_removes_itself.ts';
 import { upstreamUpgrade } from './upstream/upgrade.ts';
+import { withOrigin } from '../sim/run/scenario/origin.ts';
+import type { EtcdScenario } from '../sim/services/etcd/service.ts';
 
-export { catalogue };
+/** Marks scenarios as built in, so that the loader recognizes them without a lookup by name. */
+function builtIn<Given extends CompleteScenario>(scenarios: readonly Given[]): readonly Given[] {
+  return scenarios.map((scenario) => withOrigin(scenario, {}));
+}
+
+/** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
+export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios);
 
 /**
  * All listed scenarios: those for etcd, followed by those for the models of other systems, such as Redis and
  * ZooKeeper.
  */
-export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...modelScenarios];
+export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...builtIn(modelScenarios)];
 
 /**
  * Scenarios that can be run by name but that `detcd list` does not show: that of `npm start`, lessons,
  * recorded fault schedules, an empty cluster, and the scenarios that reproduce injected bugs.
  */
-export const unlisted: readonly CompleteScenario[] = [
+export const unlisted: readonly CompleteScenario[] = builtIn([
   leaderFailover,
   ...lessonScenarios,
   ...storageScenarios,
@@ -32,10 +40,17 @@ export const unlisted: readonly CompleteScenario[] = [
   ...recordedScenarios(allScenarios),
   emptyCluster,
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
-];
+]);
 
 /** Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to fail. */
-const upstreamScenarios: readonly CompleteScenario[] = [upstreamUpgrade, leaderRemovesItself];
+const upstreamScenarios: readonly CompleteScenario[] = builtIn([upstreamUpgrade, leaderRemovesItself]);
+
+/** Every scenario that can be run by name. */
+export const builtInScenarios: readonly CompleteScenario[] = [
+  ...allScenarios,
+  ...unlisted,
+  ...upstreamScenarios,
+];
 
 /**
  * Returns the built-in scenario with this name (see `detcd list`), or undefined if there is none.
@@ -46,5 +61,5 @@ const upstreamScenarios: readonly CompleteScenario[] = [upstreamUpgrade, leaderR
  * console.log(findScenario('hung-leader')?.description);
  */
 export function findScenario(name: string): CompleteScenario | undefined {
-  return [...allScenarios, ...unlisted, ...upstreamScenarios].find((scenario) => scenario.name === name);
+  return builtInScenarios.find((scenario) => scenario.name === name);
 }

@@ -1,6 +1,6 @@
 import { fromText } from '../core/base/bytes.ts';
 import type { KeyValue } from '../core/store/mvcc/revision.ts';
-import type { RecordedCall } from '../sim/services/etcd/call_history.ts';
+import type { RecordedCall } from '../sim/services/etcd/clients/call_history.ts';
 
 /** Returns the first key-value pair of a successful read, or undefined for any other call. */
 export function firstRead({ outcome }: RecordedCall): KeyValue | undefined {

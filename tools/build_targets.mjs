@@ -3,7 +3,7 @@
 // A built target has a stamp, dist/stamps/NAME, with the fingerprint of the sources that it was built from. The
 // stamp is written last, so an interrupted build leaves none. Every build first removes all stale stamps. In a
 // clone, detcd builds a target that has no stamp when it first needs it (`buildIfMissing` in
-// core/serve/config/package_root.ts), so it never combines a new program with an old viewer.
+// core/host/package_root.ts), so it never combines a new program with an old viewer.
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';

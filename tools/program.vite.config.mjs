@@ -13,11 +13,11 @@ const at = (path) => `${root}${path}`;
 const program = {
   main: at('cli/main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
-  watchdog_thread: at('sim/api/watchdog_thread.ts'),
+  watchdog_thread: at('sim/watchdog/watchdog_thread.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
-  browser: at('sim/api/pure/index.ts'),
+  browser: at('sim/api/browser.ts'),
   checkers: at('sim/api/checkers.ts'),
   vitest: at('sim/api/vitest.ts'),
   library: at('sim/api/library.ts'),
@@ -211,7 +211,7 @@ const groups = [
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
-    test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
+    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
     priority: 1,
     minShareCount: 7,
   },

@@ -5,15 +5,16 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { performance } from 'node:perf_hooks';
-import { printError } from '../../core/serve/host/printing.ts';
+import { runCampaign } from '../../sim/pool/campaign.ts';
+import type { SwarmResult } from '../../sim/search/swarm.ts';
+import { printError } from '../../core/host/printing.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import {
-  mergeHuntResults,
-  type HuntResult,
+  huntPlan,
   type HuntReport,
-  huntRuns,
+  type HuntResult,
   isCaught,
+  mergeHuntResults,
 } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
 import type { BugScript, InjectedBug } from '../../scenarios/bugs/injected_bug.ts';
@@ -23,20 +24,23 @@ import {
   describeSearchResult,
   gallery,
   galleryTotals,
-} from '../../sim/api/bug_gallery.ts';
+} from '../../scenarios/bugs/gallery.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, outputOptions, parseDurationMs, saveRun } from '../shared/flags.ts';
-import { grouped, plural, seconds, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
-import { formatVerdict } from '../../sim/api/verdict.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { plural, seconds, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
 import { countFaults, formatFooter } from '../shared/run_report.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { reproduceCommand } from '../../sim/api/command_lines.ts';
+import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from './run.ts';
-import { PoolThread, type RunOutcome } from '../../sim/api/worker_pool.ts';
+import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { explained } from '../../sim/api/explained_run.ts';
+import { explained } from '../../sim/report/explained_run.ts';
+import { loader } from '../shared/run_selection.ts';
 
 interface HuntFlags extends JsonFlags {
   readonly seeds: number;
@@ -343,7 +347,7 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
 }
 
 /**
- * Searches for one injected bug: runs random seeds until the check that should catch it fails. Other
+ * Searches for one injected bug, in a campaign that stops when the check that should catch it fails. Other
  * violations, and runs that throw, do not count.
  */
 async function hunt(
@@ -351,22 +355,22 @@ async function hunt(
   thread: PoolThread,
   { runs, runLimitMs }: HuntOptions,
 ): Promise<HuntResult> {
-  const startMs = performance.now();
-  let made = 0;
-  for (const run of huntRuns(script, runs)) {
-    const outcome = await thread.run({ bugs: [bug.id], files: [] }, run, runLimitMs); // oxlint-disable-line no-await-in-loop
-    made++;
-    if (!isCaught(bug, brokenChecks(outcome))) continue;
-    const { scenario, seed } = run;
-    return { bug: bug.id, runs: made, found: { scenario, seed }, wallMs: sinceMs(startMs) };
-  }
-  return { bug: bug.id, runs: made, found: null, wallMs: sinceMs(startMs) };
-}
-
-function brokenChecks(outcome: RunOutcome): readonly string[] {
-  return outcome.kind === 'result' ? outcome.result.failures.map(({ id }) => id) : [outcome.violation.id];
-}
-
-function sinceMs(startMs: number): number {
-  return Math.round(performance.now() - startMs);
+  const stopsAfter = ({ failures }: SwarmResult): boolean =>
+    isCaught(
+      bug,
+      failures.map(({ id }) => id),
+    );
+  const results = await runCampaign(
+    {
+      plan: huntPlan(script, runs),
+      settings: { bugs: [bug.id] },
+      scenarioOf: ({ scenario }) => loader.load(scenario),
+      runLimitMs,
+      stopsAfter,
+    },
+    [thread],
+  );
+  const last = results.at(-1) as SwarmResult;
+  const found = stopsAfter(last) ? { scenario: last.scenario, seed: last.seed } : null;
+  return { bug: bug.id, runs: results.length, found, wallMs: last.endedMs };
 }

@@ -1,5 +1,5 @@
 /**
- * `detcd check`: checks history files (sim/api/history_file.ts). With `--determinism` it runs a scenario
+ * `detcd check`: checks history files (sim/files/history_file.ts). With `--determinism` it runs a scenario
  * twice in this process and once in a new one, and compares the digests.
  */
 import { constants } from 'node:buffer';
@@ -9,8 +9,8 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { gzipSync } from 'node:zlib';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
-import { printError } from '../../core/serve/host/printing.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
+import { printError } from '../../core/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
 import type { EtcdOperation, WatchRecord } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { isJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
@@ -28,7 +28,7 @@ import {
   parseRecorded,
   type ParsedHistory,
   recordedLines,
-} from '../../sim/api/history_file.ts';
+} from '../../sim/files/history_file.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
 import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
 import { type KeyOrder, keyOrders } from '../../sim/checkers/transactions/versions.ts';
@@ -45,14 +45,17 @@ import {
   runOptions,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
-import { escapeHtml, grouped, plural, type Style, styleFor, wrapped } from '../../sim/api/format.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { differenceLines } from '../../sim/report/events_text.ts';
+import { escapeHtml, plural, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
-import { describeInputError, exitCodes, failureReason } from '../../sim/api/errors.ts';
-import { formatVerdict } from '../../sim/api/verdict.ts';
+import { describeInputError, failureReason } from '../../sim/files/errors.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readOpened, standardInput } from '../../sim/api/opened_file.ts';
+import { readOpened, standardInput } from '../../sim/files/opened_file.ts';
 import { execute } from './run.ts';
-import { differenceLines, reportPage } from '../../sim/api/run_files.ts';
+import { reportPage } from '../../sim/files/run_files.ts';
 
 interface CheckFlags extends RunFlags {
   readonly model?: string;

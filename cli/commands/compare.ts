@@ -5,8 +5,8 @@ import { failover } from '../../scenarios/models/failover.ts';
 import { capacity } from '../../scenarios/models/multiraft_scenarios.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
-import { styleFor, wrapped } from '../../sim/api/format.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
+import { styleFor, wrapped } from '../../sim/report/format.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 

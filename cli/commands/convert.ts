@@ -5,11 +5,12 @@ import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { grouped } from '../../sim/api/format.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readRunFile, reportPage, withoutCredentials } from '../../sim/api/run_files.ts';
-import { formatMarkdown } from '../../sim/api/explanation_text.ts';
+import { readRunFile, reportPage, withoutCredentials } from '../../sim/files/run_files.ts';
+import { formatMarkdown } from '../../sim/report/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 
 const name = 'convert';

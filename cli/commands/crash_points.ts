@@ -1,17 +1,17 @@
 /** `detcd crash-points`: tries each fault at each I/O boundary of one run, and groups the failures. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { replayCommand } from '../../sim/api/command_lines.ts';
+import { replayCommand } from '../../sim/report/command_lines.ts';
 import {
   describeFailingPoints,
   headlineOf,
   linesShownMax,
   summarizeSearch,
   verdictOfSearch,
-} from '../../sim/api/crash_point_report.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
-import { Budget, plural, styleFor } from '../../sim/api/format.ts';
-import { formatVerdict } from '../../sim/api/verdict.ts';
+} from '../../sim/report/crash_point_report.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { Budget, plural, styleFor } from '../../sim/report/format.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { type CrashPointFault, crashPointFaults, CrashPointSearch } from '../../sim/search/crash_points.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -24,7 +24,7 @@ import {
   saveRun,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
-import { explained } from '../../sim/api/explained_run.ts';
+import { explained } from '../../sim/report/explained_run.ts';
 
 interface CrashPointFlags extends RunFlags, OutputFlags {
   readonly faults?: readonly CrashPointFault[];

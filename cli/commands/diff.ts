@@ -9,10 +9,12 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { firstDifference, type Trace } from '../../sim/trace/trace.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
-import { grouped, styleFor } from '../../sim/api/format.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
-import { durationText, replayCommand } from '../../sim/api/command_lines.ts';
-import { formatEvent, formatScheduledFault, readRunFile } from '../../sim/api/run_files.ts';
+import { durationText, grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
+import { styleFor } from '../../sim/report/format.ts';
+import { replayCommand } from '../../sim/report/command_lines.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 
 /** Defines `detcd diff`. */
 export function defineDiff(command: CliCommand): void {

@@ -26,8 +26,10 @@ import { decodeKeyValue, decodeRevision } from '../../core/store/mvcc/revision.t
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
 import { messageFormatOf } from '../data_directory/entry_text.ts';
-import { grouped, plural, type Style, styleFor } from '../../sim/api/format.ts';
-import { exitCodes, recordOpenedPath } from '../../sim/api/errors.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { plural, type Style, styleFor } from '../../sim/report/format.ts';
+import { recordOpenedPath } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import {
   base64,

@@ -13,8 +13,9 @@ import {
   type WalDump,
 } from '../data_directory/member_files.ts';
 import { describeEntry } from '../data_directory/entry_text.ts';
-import { grouped, plural, type Style, styleFor } from '../../sim/api/format.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { plural, type Style, styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { base64, hexId } from '../data_directory/readable.ts';
 

@@ -5,7 +5,11 @@
  */
 import { join, resolve } from 'node:path';
 import type { BugId } from '../../core/bugs.ts';
-import { explore, type ExploreBounds, type ExploreResult } from '../../sim/services/etcd/raft_search.ts';
+import {
+  explore,
+  type ExploreBounds,
+  type ExploreResult,
+} from '../../sim/services/etcd/explore/raft_search.ts';
 import { type GuidedResult, exploreGuided } from '../../sim/search/guided.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
@@ -20,15 +24,17 @@ import {
   runOptions,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
-import { Budget, grouped, plural, styleFor, locatedMessage, wrapped } from '../../sim/api/format.ts';
-import { formatVerdict } from '../../sim/api/verdict.ts';
+import { durationText, grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { Budget, locatedMessage, plural, styleFor, wrapped } from '../../sim/report/format.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
 import { countFaults, formatRow } from '../shared/run_report.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { durationText, replayCommand } from '../../sim/api/command_lines.ts';
+import { replayCommand } from '../../sim/report/command_lines.ts';
 import type { RunRequest } from '../../sim/run/run.ts';
-import { claimDirectory, writeRunFiles } from '../../sim/api/run_files.ts';
+import { claimDirectory, writeRunFiles } from '../../sim/files/run_files.ts';
 import { violationKey } from '../../sim/trace/violation.ts';
+import { originOf } from '../../sim/run/scenario/origin.ts';
 
 const defaultBudgetMs = 60_000;
 const exploredMembersMax = 4;
@@ -251,12 +257,13 @@ function runGuided(flags: ExploreFlags, name: string): number {
 function writeTraces(
   failures: ReadonlyMap<string, RunFile>,
   flags: ExploreFlags,
-  { scenario, source }: RunRequest,
+  { scenario }: RunRequest,
   path: string,
 ): ReadonlyMap<string, string> {
   if (flags.out === false || failures.size === 0) return new Map();
   const directory =
-    flags.out ?? claimDirectory(join('runs', `guided-${scenario.name}`), [source && resolve(path)]);
+    flags.out ??
+    claimDirectory(join('runs', `guided-${scenario.name}`), [originOf(scenario)?.source && resolve(path)]);
   return new Map(
     [...failures].map(([signature, file], i) => [
       signature,

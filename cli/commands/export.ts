@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { printError } from '../../core/serve/host/printing.ts';
+import { printError } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { type Run, openRun } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -15,11 +15,12 @@ import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { parseTimeNs, type TraceFlags, traceOptions } from '../shared/flags.ts';
 import { requestOf } from '../shared/run_selection.ts';
-import { plural, seconds, styleFor } from '../../sim/api/format.ts';
+import { plural, seconds, styleFor } from '../../sim/report/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { readRunFile } from '../../sim/api/run_files.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 import { deterministic } from '../../sim/world/guard.ts';
 

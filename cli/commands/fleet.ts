@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { buildIfMissing, resolveOptional } from '../../core/serve/config/package_root.ts';
+import { buildIfMissing, resolveOptional } from '../../core/host/package_root.ts';
 import { version } from '../../core/version.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { CliCommand } from '../shared/command.ts';

@@ -22,18 +22,19 @@ import {
   verboseOption,
 } from '../shared/flags.ts';
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
-import { grouped, seconds, styleFor } from '../../sim/api/format.ts';
-import { runExitCode } from '../../sim/api/verdict.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
+import { seconds, styleFor } from '../../sim/report/format.ts';
+import { runExitCode } from '../../sim/report/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
+import { type CommandPaths, replayCommand } from '../../sim/report/command_lines.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
-import { formatEvent, formatScheduledFault } from '../../sim/api/run_files.ts';
 import type { AnyAction } from '../../sim/faults/fault.ts';
 import { type MachineRef, mapReferences } from '../../sim/faults/fields.ts';
 import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
-import { type Layout, layoutOf } from '../../sim/run/layout.ts';
-import { explained } from '../../sim/api/explained_run.ts';
+import { type Layout, layoutOf } from '../../sim/run/scenario/layout.ts';
+import { explained } from '../../sim/report/explained_run.ts';
 
 const rests: readonly ForkContinuation[] = ['recorded', 'nothing', 'nemesis'];
 

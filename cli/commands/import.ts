@@ -2,7 +2,7 @@
  * `detcd import` checks that members can start from the given data directories, then runs a scenario on them.
  */
 import { fromText } from '../../core/base/bytes.ts';
-import { printError } from '../../core/serve/host/printing.ts';
+import { printError } from '../../core/host/printing.ts';
 import type { Member } from '../../core/server/member.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
 import { formatRelease, ownRelease, releaseOf } from '../../core/version.ts';
@@ -13,9 +13,10 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { outputOptions, runOptions, verboseOption } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
-import { grouped, plural, styleFor } from '../../sim/api/format.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { plural, styleFor } from '../../sim/report/format.ts';
 import { firstDifference, type ImportedMember, readImports } from '../data_directory/import_directory.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
 import { hexId } from '../data_directory/readable.ts';
 import { finishRun, historyOption, type SingleRunFlags } from './run.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';

@@ -1,9 +1,9 @@
 /** `detcd list`: the built-in scenarios, grouped by subject. */
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { plural, styleFor, wrapped } from '../../sim/api/format.ts';
+import { plural, styleFor, wrapped } from '../../sim/report/format.ts';
 import { listedScenarios } from '../shared/listed_scenarios.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
-import { durationText } from '../../sim/api/command_lines.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { durationText } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
 interface ListFlags extends JsonFlags {

@@ -1,18 +1,20 @@
 /** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
 import { version } from '../../core/version.ts';
-import { asRecorded } from '../../sim/run/earned_pass.ts';
+import { asRecorded } from '../../sim/run/verdict/earned_pass.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';
 import { requestOf } from '../shared/run_selection.ts';
-import { grouped, styleFor } from '../../sim/api/format.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { differenceLines } from '../../sim/report/events_text.ts';
+import { styleFor } from '../../sim/report/format.ts';
 import { importsFor } from '../data_directory/import_directory.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatRow, formatRunReport } from '../shared/run_report.ts';
-import { formatVerdict, runExitCode } from '../../sim/api/verdict.ts';
+import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute } from './run.ts';
-import { differenceLines, readRunFile } from '../../sim/api/run_files.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 
 /** Defines `detcd replay`. */
 export function defineReplay(command: CliCommand): void {

@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
-import { etcdHistoryOf } from '../../sim/services/etcd/call_history.ts';
-import { withEarnedVerdict } from '../../sim/run/earned_pass.ts';
+import { etcdHistoryOf } from '../../sim/services/etcd/clients/call_history.ts';
+import { withEarnedVerdict } from '../../sim/run/verdict/earned_pass.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
@@ -20,15 +20,16 @@ import {
   verboseOption,
 } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
-import { grouped, Progress, styleFor } from '../../sim/api/format.ts';
-import { failureReason } from '../../sim/api/errors.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { Progress, styleFor } from '../../sim/report/format.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
-import { reproduceCommand } from '../../sim/api/command_lines.ts';
-import { explainModuleState } from '../../sim/api/confirm.ts';
-import { runExitCode } from '../../sim/api/verdict.ts';
+import { reproduceCommand } from '../../sim/report/command_lines.ts';
+import { explainModuleState } from '../../sim/pool/confirm.ts';
+import { runExitCode } from '../../sim/report/verdict.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
-import { explained } from '../../sim/api/explained_run.ts';
+import { explained } from '../../sim/report/explained_run.ts';
 
 /** The flags of a command that runs a scenario once. */
 export interface SingleRunFlags extends RunFlags, OutputFlags, VerboseFlags {

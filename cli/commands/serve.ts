@@ -5,9 +5,9 @@
 import { ConfigError } from '../../core/serve/config/errors.ts';
 import { flagGroups, type FlagSpec, readFlags } from '../../core/serve/config/flags.ts';
 import { serveConfigOf } from '../../core/serve/config/serve_config.ts';
-import { printError } from '../../core/serve/host/printing.ts';
+import { printError } from '../../core/host/printing.ts';
 import type { CliCommand } from '../shared/command.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
 const name = 'serve';

@@ -1,5 +1,5 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
-import { printError } from '../../core/serve/host/printing.ts';
+import { printError } from '../../core/host/printing.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
@@ -16,17 +16,17 @@ import {
   traceOptions,
 } from '../shared/flags.ts';
 import { userPaths, resolveRun } from '../shared/run_selection.ts';
-import { Budget, grouped, plural, styleFor, wrapped } from '../../sim/api/format.ts';
-import { formatVerdict } from '../../sim/api/verdict.ts';
-import { describeShrinking, explainedShrunk, redacted } from '../../sim/api/explained_run.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { Budget, plural, styleFor, wrapped } from '../../sim/report/format.ts';
+import { formatVerdict } from '../../sim/report/verdict.ts';
+import { describeShrinking, explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
 import { formatFooter, formatViolationSection } from '../shared/run_report.ts';
-import { exitCodes } from '../../sim/api/errors.ts';
-import { type CommandPaths, replayCommand } from '../../sim/api/command_lines.ts';
-import { loadScenario } from '../../sim/api/scenario_file.ts';
-import { ShrinkThreads } from '../../sim/api/shrink_pool.ts';
-import { usableCores } from '../../sim/api/core_share.ts';
-import { jobsMax } from '../../sim/api/test_seeds.ts';
-import { PoolThread, type ScenarioFile } from '../../sim/api/worker_pool.ts';
+import { type CommandPaths, replayCommand } from '../../sim/report/command_lines.ts';
+import { ShrinkThreads } from '../../sim/pool/shrink_pool.ts';
+import { usableCores } from '../../sim/pool/core_share.ts';
+import { jobsMax } from '../../sim/testing/test_seeds.ts';
+import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 
 /**
@@ -79,7 +79,7 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
         const count = jobs ?? (progress.elapsedMs > slowMs ? usableCores() : 1);
         if (count === 1) return undefined;
         threads = Array.from({ length: count - 1 }, () => new PoolThread());
-        return new ShrinkThreads(threads, request, filesOf(request.scenario.name, named), search);
+        return new ShrinkThreads(threads, request, search);
       },
       ...(check === undefined ? {} : { check }),
       attempts,
@@ -101,11 +101,6 @@ function shrinkRun(run: string, flags: ShrinkFlags): number {
   } finally {
     for (const thread of threads) void thread.stop();
   }
-}
-
-/** Returns where the threads find the scenario. The list is empty for a built-in one. */
-function filesOf(name: string, { scenario: path }: CommandPaths): ScenarioFile[] {
-  return path === undefined ? [] : [{ name, path, module: loadScenario(path).module }];
 }
 
 function save(file: RunFile, flags: ShrinkFlags, named: CommandPaths): ReturnType<typeof saveRun> {

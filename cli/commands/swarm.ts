@@ -8,9 +8,9 @@
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
-import { printError, rewriteLine } from '../../core/serve/host/printing.ts';
+import { printError, rewriteLine } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import {
   canary,
   canaryInterval,
@@ -27,27 +27,33 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { Option } from 'commander';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
 import { integer, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
-import { runChoice, withAllTests } from '../shared/run_selection.ts';
-import { grouped, formatElapsed, plural, styleFor } from '../../sim/api/format.ts';
-import { failureReason } from '../../sim/api/errors.ts';
+import { loader, runChoice, withAllTests } from '../shared/run_selection.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { type LoadedScenario, loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
-import { collect, exitCodeOf, reportJson, formatSwarmReport, swarmPage } from '../../sim/api/swarm_report.ts';
+import type { LoadedScenario } from '../../sim/load/loader.ts';
+import { ConfirmingRunner } from '../../sim/pool/swarm_runs.ts';
+import {
+  collect,
+  exitCodeOf,
+  reportJson,
+  formatSwarmReport,
+  swarmPage,
+} from '../../sim/report/swarm_report.ts';
 import {
   parseShard,
   readResults,
   resultsFileName,
   resultsFiles,
   ResultsWriter,
-} from '../../sim/api/swarm_results.ts';
+} from '../../sim/files/swarm_results.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
-import { jobsMax } from '../../sim/api/test_seeds.ts';
-import { ThreadRunner } from '../../sim/api/swarm_runs.ts';
-import type { RunSettings, WorkerSettings } from '../../sim/api/worker_pool.ts';
-import { createExclusively, writeRunFiles } from '../../sim/api/run_files.ts';
-import { scenarioNamed } from '../../sim/api/run_request.ts';
-import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
-import { explained } from '../../sim/api/explained_run.ts';
+import { jobsMax } from '../../sim/testing/test_seeds.ts';
+import type { RunSettings } from '../../sim/pool/worker_pool.ts';
+import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
+import { type Campaign, type CampaignState, isRealFailure, runCampaign } from '../../sim/pool/campaign.ts';
+import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { buildEtcd } from '../../sim/services/etcd/upstream/versions.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -142,11 +148,10 @@ function explainFailure(
   { scenarios, settings, file: results }: SwarmOptions,
 ) {
   // A run that did not finish may never finish, and one of an earlier session may be of another scenario.
-  const chosen = scenarios.find(({ scenario }) => scenario.name === result?.scenario);
-  if (result === undefined || result.digest === null || chosen === undefined) return undefined;
-  const { scenario, own } = chosen;
+  const scenario = scenarios.get(result?.scenario ?? '')?.scenario;
+  if (result === undefined || result.digest === null || scenario === undefined) return undefined;
   const { seed, durationMs } = result;
-  const request = { ...settings, scenario, seed, durationMs, ...(own && { source: own.source }) };
+  const request = { ...settings, scenario, seed, durationMs };
   const repeated = runScenario(request);
   if (repeated.info.digest !== result.digest) return undefined;
   const file = explained(request, repeated);
@@ -162,11 +167,8 @@ function explainFailure(
 interface SwarmOptions {
   readonly plan: SwarmPlan;
   readonly settings: RunSettings;
-  /**
-   * The scenarios that the user chose. This list need not include the scenario that canary runs use, which
-   * `scenarioIn` looks up separately.
-   */
-  readonly scenarios: readonly ChosenScenario[];
+  /** The scenarios that the user chose, by name. The canary's need not be among them. */
+  readonly scenarios: ReadonlyMap<string, ChosenScenario>;
   readonly jobs: number;
   readonly timeMs: number;
   readonly runLimitMs: number;
@@ -178,9 +180,9 @@ interface SwarmOptions {
 }
 
 interface ChosenScenario {
-  readonly scenario: CompleteScenario;
-  /** The user's scenario file. Null for a built-in scenario. */
-  readonly own: (LoadedScenario & { readonly path: string }) | null;
+  readonly scenario: LoadedScenario;
+  /** Its name or path, as the user wrote it. */
+  readonly address: string;
 }
 
 const seedsDefault = 200;
@@ -190,7 +192,11 @@ const runLimitMsDefault = 600_000;
 /** Applies the defaults to the flags and loads the scenarios. Throws UsageError. */
 function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
   const chosen = chosenScenarios(names, flags);
-  const { seed: _, bugs, ...sizes } = runChoice(flags, ...chosen.map(({ scenario }) => scenario));
+  const {
+    seed: _,
+    bugs,
+    ...sizes
+  } = runChoice(flags, ...[...chosen.values()].map(({ scenario }) => scenario));
   // Build here, so that an error is reported once, and the build does not count towards a run's time limit.
   if (flags.etcd !== undefined) buildEtcd(flags.etcd);
   const settings: RunSettings = { ...sizes, bugs };
@@ -216,7 +222,7 @@ function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions
   const { goalRuns = bugs.length > 0 || flags.etcd !== undefined ? 0 : enoughRuns } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
-    scenarios: chosen.map(({ scenario }) => scenario.name),
+    scenarios: [...chosen.keys()],
     firstSeed,
     runs,
     shard,
@@ -249,21 +255,23 @@ function upstreamCatalogue(): CompleteScenario[] {
   });
 }
 
-function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): ChosenScenario[] {
-  if (names.length === 0)
-    return (etcd === undefined ? catalogue : upstreamCatalogue()).map((scenario) => ({
-      scenario,
-      own: null,
-    }));
-  const chosen = withAllTests(names).map((path): ChosenScenario => {
-    if (!namesFile(path)) return { scenario: scenarioNamed(path), own: null };
-    const own = loadScenario(path);
-    return { scenario: own.scenario, own: { ...own, path } };
-  });
-  const seen = new Set<string>();
-  for (const { scenario } of chosen) {
-    if (seen.has(scenario.name)) throw new UsageError(`detcd swarm: ${scenario.name} is named twice.`);
-    seen.add(scenario.name);
+function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<string, ChosenScenario> {
+  const addresses =
+    names.length > 0
+      ? withAllTests(names)
+      : (etcd === undefined ? catalogue : upstreamCatalogue()).map(({ name }) => name);
+  const chosen = new Map<string, ChosenScenario>();
+  for (const address of addresses) {
+    const scenario = loader.load(address);
+    const other = chosen.get(scenario.name)?.address;
+    if (other === address) throw new UsageError(`detcd swarm: ${scenario.name} is named twice.`);
+    if (other !== undefined)
+      throw new UsageError(
+        `detcd swarm: ${other} and ${address} both have the name ${scenario.name}, which their results would share. Give one another \`name\`, or run two swarms.`,
+      );
+    // Bundle a file here, so that an error is reported before any run starts.
+    scenario.origin.reference();
+    chosen.set(scenario.name, { scenario, address });
   }
   return chosen;
 }
@@ -286,18 +294,6 @@ export function resultsPath(
   return nth(resume && number > 1 ? number - 1 : number);
 }
 
-/**
- * Returns the scenario with this name: one that the user chose, or the scenario for canary runs (self-tests
- * with an injected bug).
- */
-function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
-  const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
-  if (found !== undefined) return found;
-  if (name !== canary.scenario)
-    throw new Error(`internal error: a result names the scenario ${name}, which is not part of this swarm`);
-  return scenarioNamed(name);
-}
-
 /** Starts or resumes a swarm, and appends its results to the file. Ctrl+C stops it after the current runs. */
 async function runSession(
   options: SwarmOptions,
@@ -311,10 +307,7 @@ async function runSession(
     { runs: countRemainingRuns(options.plan, results), timeMs: options.timeMs },
     showProgress,
   );
-  const runners = Array.from(
-    { length: options.jobs },
-    () => new ThreadRunner(workerSettings(options), options.runLimitMs),
-  );
+  const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner());
   const stop = { requested: false };
   const onInterrupt = (): void => {
     stop.requested = true;
@@ -322,10 +315,13 @@ async function runSession(
   // The handler runs only once, so that a second Ctrl+C ends the process immediately.
   process.once('SIGINT', onInterrupt);
   try {
-    const campaign = {
+    const canaryScenario = loader.load(canary.scenario);
+    const campaign: Campaign = {
       ...options,
       before: results,
-      scenarioFor: (name: string) => scenarioIn(options.scenarios, name),
+      scenarioOf: (run) =>
+        run.canary ? canaryScenario : (options.scenarios.get(run.scenario) as ChosenScenario).scenario,
+      stopsAfter: (result) => options.stopOnFailure && isRealFailure(result),
     };
     await runCampaign(
       campaign,
@@ -346,9 +342,10 @@ async function runSession(
 }
 
 function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: SwarmOptions): SessionLine {
-  const sources = scenarios.flatMap(({ scenario, own }) =>
-    own === null ? [] : [[scenario.name, { path: own.path, crc32c: own.source.crc32c }] as const],
-  );
+  const sources = [...scenarios].flatMap(([name, { scenario, address }]) => {
+    const crc32c = scenario.origin.source?.crc32c;
+    return crc32c === undefined ? [] : [[name, { path: address, crc32c }] as const];
+  });
   return {
     kind: 'detcd swarm',
     scenarios: plan.scenarios,
@@ -401,13 +398,6 @@ function countRemainingRuns(plan: SwarmPlan, before: readonly SwarmResult[]): nu
   let remaining = 0;
   for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) remaining++;
   return remaining;
-}
-
-function workerSettings({ settings, scenarios }: SwarmOptions): WorkerSettings {
-  const files = scenarios.flatMap(({ scenario, own }) =>
-    own === null ? [] : [{ name: scenario.name, path: own.path, module: own.module }],
-  );
-  return { ...settings, files };
 }
 
 /** The limits of a swarm session, from which the remaining time is estimated. */

@@ -3,7 +3,7 @@
  * file that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
  * the viewer's web worker can simulate it.
  */
-import { withoutCombinations } from '../../sim/run/deployment.ts';
+import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -15,12 +15,13 @@ import { basename, resolve } from 'node:path';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { integer } from '../shared/flags.ts';
-import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { exitCodes } from '../../sim/report/exit_codes.ts';
+import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { traceAt } from '../../sim/api/run_files.ts';
-import { loadScenario } from '../../sim/api/scenario_file.ts';
+import { traceAt } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 import { bundle } from '../../sim/runtimes/node/bundler.ts';
+import { loader } from '../shared/run_selection.ts';
 
 /** Defines `detcd view`. */
 export function defineView(command: CliCommand): void {
@@ -122,7 +123,7 @@ function traceContent(path: string): ViewerContent {
 }
 
 async function liveContent(path: string): Promise<ViewerContent> {
-  const { scenario } = loadScenario(path);
+  const scenario = loader.load(path);
   if (withoutCombinations(scenario.machines).some(({ kind }) => ['node', 'postgres', 'redis'].includes(kind)))
     throw new UsageError(
       `${path}: node(), postgres() and redis() services can't run in a browser. Use \`detcd run ${path}\`, which writes a report.`,

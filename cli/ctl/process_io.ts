@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { ReadStream } from 'node:tty';
 import { type ByteString, fromBytes, fromText } from '../../core/base/bytes.ts';
-import { printBytes, printOut } from '../../core/serve/host/printing.ts';
+import { printBytes, printOut } from '../../core/host/printing.ts';
 import type { CtlIo } from './command.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 

@@ -23,10 +23,11 @@ import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
 import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
 import { releaseOf } from '../../core/version.ts';
-import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/world.ts';
+import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/state/world.ts';
 import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
 import { type DumpedSnap, dumpSnaps, dumpWal, findMember, type WalDump } from './member_files.ts';
-import { grouped, plural } from '../../sim/api/format.ts';
+import { grouped } from '../../sim/base/format_values.ts';
+import { plural } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { hexId } from './readable.ts';
 

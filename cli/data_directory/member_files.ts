@@ -21,7 +21,7 @@ import {
 import { contiguousSuffix, listSegments } from '../../core/storage/wal/recover.ts';
 import { readLog, Replay } from '../../core/storage/wal/replay.ts';
 import { isTornTail, isZero } from '../../core/storage/wal/tail.ts';
-import { recordOpenedPath } from '../../sim/api/errors.ts';
+import { recordOpenedPath } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { hexId } from './readable.ts';
 

@@ -1,7 +1,7 @@
 /** What every command of `detcd` shares. It must not import the simulator, which would slow down `--help`. */
 import { Command, type Option } from 'commander';
-import { printOut } from '../../core/serve/host/printing.ts';
-import { wrapped } from '../../sim/api/format.ts';
+import { printOut } from '../../core/host/printing.ts';
+import { wrapped } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
 /** An exit code. Only commands that wait for threads or the network return a promise. */

@@ -5,7 +5,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { Marked } from 'marked';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 
 /** No segment starts with a dot, so a path cannot leave the package. A file system may ignore case. */
 const allowedPath = /^(?:\/(?!node_modules\b|runs\b)\w[\w.-]*)+\/?$/i;

@@ -3,13 +3,13 @@ import { basename, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { claimDirectory, writeRunFiles, type WrittenFiles } from '../../sim/api/run_files.ts';
-import { durationMsMin } from '../../sim/api/run_overrides.ts';
+import { claimDirectory, writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
+import { durationMsMin } from '../../sim/load/run_overrides.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { JsonFlags } from './command.ts';
-import { durationText } from '../../sim/api/command_lines.ts';
+import { durationText } from '../../sim/base/format_values.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {

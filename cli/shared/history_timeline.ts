@@ -7,7 +7,7 @@ import { version } from '../../core/version.ts';
 import { requestText, responseText } from '../../sim/services/etcd/checkers/history/call_format.ts';
 import { callsOf, formatCall } from '../../sim/checkers/history/jepsen.ts';
 import type { Operation } from '../../sim/checkers/history/operation.ts';
-import type { HistoryCheckResult, ParsedHistory } from '../../sim/api/history_file.ts';
+import type { HistoryCheckResult, ParsedHistory } from '../../sim/files/history_file.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Kind, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';

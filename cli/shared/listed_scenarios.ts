@@ -1,7 +1,7 @@
 import { catalogue } from '../../scenarios/etcd/index.ts';
 import { modelScenarios } from '../../scenarios/models/index.ts';
 import { groupOf } from '../../scenarios/groups.ts';
-import { layoutOf } from '../../sim/run/layout.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 
 interface ListedScenario {

@@ -8,17 +8,17 @@
  *
  * Without `--verbose`, the report of a passing built-in scenario fits 24 lines.
  */
-import { describeWarning } from '../../sim/api/warnings.ts';
+import { describeWarning } from '../../sim/report/warnings.ts';
 import { pathToFileURL } from 'node:url';
-import { grouped, plural, seconds, type Style, formatViolation, wrapped } from '../../sim/api/format.ts';
-import type { WrittenFiles } from '../../sim/api/run_files.ts';
-import { formatVerdict, verdictNameOf } from '../../sim/api/verdict.ts';
-import { formatKnobs } from '../../sim/base/format_values.ts';
+import { formatViolation, plural, seconds, type Style, wrapped } from '../../sim/report/format.ts';
+import type { WrittenFiles } from '../../sim/files/run_files.ts';
+import { formatVerdict, verdictNameOf } from '../../sim/report/verdict.ts';
+import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 import { printable } from '../../core/base/bytes.ts';
-import { detailsBesides, formatExplanation } from '../../sim/api/explanation_text.ts';
+import { detailsBesides, formatExplanation } from '../../sim/report/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 
 /** What a command adds to a run's report. */

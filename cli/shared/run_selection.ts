@@ -4,25 +4,31 @@
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
-import type { RunRequest } from '../../sim/run/run.ts';
+import { type LoadedRequest, namesFile, ScenarioLoader } from '../../sim/load/loader.ts';
+import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
+import { builtInScenarios } from '../../scenarios/catalogue.ts';
+import { withUpstream } from '../../sim/services/etcd/upstream/service.ts';
+import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { findScenario } from '../../scenarios/catalogue.ts';
 import { type ImportedMember, importsFor } from '../data_directory/import_directory.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import type { CommandPaths } from '../../sim/api/command_lines.ts';
-import { readRunFile } from '../../sim/api/run_files.ts';
-import { namesFile, testsIn } from '../../sim/api/scenario_file.ts';
-import { type DeclaredTest, namesTestFile, parseTestPath, selectTest } from '../../sim/api/test_file.ts';
-import { printError } from '../../core/serve/host/printing.ts';
+import type { CommandPaths } from '../../sim/report/command_lines.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 import {
-  checkRunsOnUpstream,
-  recordedRequest,
-  recordedScenario,
-  resolveScenario,
-} from '../../sim/api/run_request.ts';
-import { overridesSchema, type RunOverrides } from '../../sim/api/run_overrides.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+  type DeclaredTest,
+  namesTestFile,
+  parseTestPath,
+  selectTest,
+  testsIn,
+} from '../../sim/load/test_file.ts';
+import { printError } from '../../core/host/printing.ts';
+import { recordedRequest, recordedScenario } from '../../sim/load/recorded_run.ts';
+import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
+
+/** Loads the scenarios that commands name. */
+export const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
 interface RunChoice extends RunOverrides {
   readonly seed: string;
@@ -55,10 +61,10 @@ export function runChoice(
  * Returns the request for one run of a scenario, with the seed and other options from the flags. `name` is a
  * built-in scenario's name or the path of a scenario file.
  */
-export function scenarioRequest(name: string, flags: RunFlags): RunRequest {
-  const chosen = resolveScenario(name);
+export function scenarioRequest(name: string, flags: RunFlags): LoadedRequest {
+  const scenario = loader.load(name);
   if (!runFlagNames.some((flag) => flag !== 'seed' && flag in flags)) warnOfIgnoredOption(name);
-  return { ...chosen, ...runChoice(flags, chosen.scenario) };
+  return { scenario, ...runChoice(flags, scenario) };
 }
 
 /**
@@ -96,10 +102,8 @@ function specialOptionOf({ options, scenario }: DeclaredTest): string | undefine
   );
 }
 
-const scenarioExtensions = ['.ts', '.mts', '.js', '.mjs', '.cjs'];
-
 /** Returns the run that `name` (a scenario or a trace) and the flags select. Throws UsageError. */
-export function resolveRun(command: string, name: string, flags: RunFlags & TraceFlags): RunRequest {
+export function resolveRun(command: string, name: string, flags: RunFlags & TraceFlags): LoadedRequest {
   if (!namesTrace(name)) {
     if (flags.import !== undefined)
       throw new UsageError(
@@ -123,8 +127,7 @@ export function userPaths(run: string, flags: TraceFlags): CommandPaths {
 }
 
 function namesTrace(name: string): boolean {
-  if (findScenario(name) !== undefined || scenarioExtensions.includes(extname(parseTestPath(name).file)))
-    return false;
+  if (loader.hasBuiltIn(name) || scenarioExtensions.includes(extname(parseTestPath(name).file))) return false;
   return /[\\/]|\.detcd$/.test(name) || existsSync(name);
 }
 
@@ -138,10 +141,10 @@ export function requestOf(
   path: string,
   imports: readonly ImportedMember[],
   scenarioFile?: string,
-): RunRequest {
+): LoadedRequest {
   return {
     ...recordedRequest(info),
-    ...recordedScenario(info, path, scenarioFile),
+    scenario: recordedScenario(loader, info, path, scenarioFile),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
 }

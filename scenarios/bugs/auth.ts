@@ -5,7 +5,7 @@ import type { TxnRequest } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
 import type { Attempt, PermissionChange } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkAuthAttempts } from '../workloads/auth.ts';

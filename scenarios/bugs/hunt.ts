@@ -1,4 +1,4 @@
-import type { SwarmRun } from '../../sim/search/swarm.ts';
+import type { SwarmPlan } from '../../sim/search/swarm.ts';
 import { catalogue } from '../etcd/index.ts';
 import type { BugScript, InjectedBug } from './injected_bug.ts';
 
@@ -36,19 +36,15 @@ export function scenariosToSearch({ hunt }: Pick<BugScript, 'hunt'>): readonly s
   return hunt.length > 0 ? hunt : catalogue.map(({ name }) => name);
 }
 
-/**
- * Yields the runs of a hunt in order: every scenario with seed 1, then every scenario with seed 2, and so on.
- */
-export function* huntRuns(
-  script: Pick<BugScript, 'hunt'>,
-  runs: number,
-): Generator<SwarmRun, void, undefined> {
-  const scenarios = scenariosToSearch(script);
-  for (let run = 0; run < runs; run++) {
-    const position = run % scenarios.length;
-    const seed = String(1 + (run - position) / scenarios.length);
-    yield { scenario: scenarios[position] as string, seed, canary: false };
-  }
+/** Returns the plan of a hunt: every scenario with seed 1, then every scenario with seed 2, and so on. */
+export function huntPlan(script: Pick<BugScript, 'hunt'>, runs: number): SwarmPlan {
+  return {
+    scenarios: scenariosToSearch(script),
+    firstSeed: 1,
+    runs,
+    shard: { number: 1, count: 1 },
+    canaryEvery: 0,
+  };
 }
 
 /** Returns whether the check that should catch `bug` is among the checks that a run failed. */

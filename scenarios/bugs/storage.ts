@@ -3,7 +3,7 @@
  * apply.
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms } from '../workloads/space.ts';

@@ -1,6 +1,6 @@
 /** Injected bugs in watches, including compactions and restarts that lose watch events. */
 import { bytes } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';

@@ -1,6 +1,6 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 
 function tried({ notes }: WorkloadRecord, succeeded: boolean): boolean {

@@ -1,6 +1,6 @@
 import { bytes } from '../../core/client/keys.ts';
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';

@@ -1,7 +1,7 @@
 import { errors } from '../../core/api/errors.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { noted } from '../workloads/traffic.ts';

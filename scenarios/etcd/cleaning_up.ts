@@ -1,5 +1,5 @@
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { roles } from '../workloads/traffic.ts';

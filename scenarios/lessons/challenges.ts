@@ -6,7 +6,7 @@ import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Mutex } from '../../core/client/recipes/lock.ts';
 import { openSession } from '../../core/client/recipes/session.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 

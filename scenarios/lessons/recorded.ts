@@ -6,7 +6,7 @@
  * To add one, copy `faultSchedule` and `options.knobs` from the output of `detcd run --json`.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { etcd, isEtcdService } from '../../sim/services/etcd/service.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';

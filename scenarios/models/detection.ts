@@ -10,7 +10,7 @@
  * cluster: it holds a leased key and watches the keys of all machines.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

@@ -1,7 +1,7 @@
 /** Helpers shared by the scenarios of the protocol models. */
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
-import type { Finding } from '../../sim/run/findings.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { Finding } from '../../sim/run/scenario/service.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import {
   callback,
   type CallbackOptions,

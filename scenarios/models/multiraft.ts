@@ -37,7 +37,7 @@ import type { Ready } from '../../core/raft/ready.ts';
 import { confChangeOf } from '../../core/raft/wire.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';
-import { refused } from '../../sim/run/process.ts';
+import { refused } from '../../sim/run/machines/process.ts';
 import {
   applyCommand,
   type Command,

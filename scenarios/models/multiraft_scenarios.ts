@@ -10,9 +10,9 @@ import type { TransactionStep, Transaction as Recorded } from '../../sim/checker
 import { virtualTime, plural } from '../../sim/checkers/linearizability/report.ts';
 import { isBroken, checkIsolation } from '../../sim/checkers/transactions/levels.ts';
 import { modelScenario, nodes, serialFaults, type ModelScenario } from './model_scenario.ts';
-import type { Client } from '../../sim/run/clients.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

@@ -17,7 +17,7 @@
  * commit. Every command is safe to repeat, so clients retry until they get a response.
  */
 import { compareStrings } from '../../core/base/bytes.ts';
-import type { Client } from '../../sim/run/clients.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 // --- the state of a range

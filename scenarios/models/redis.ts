@@ -25,7 +25,7 @@
 import type { Files } from '../../sim/runtimes/callback/files.ts';
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';
-import { refused } from '../../sim/run/process.ts';
+import { refused } from '../../sim/run/machines/process.ts';
 
 export interface RedisSettings {
   /** When the append-only file is synced. `no` leaves it to the operating system, modelled as every 30 s. */

@@ -13,10 +13,10 @@ import {
   type ModelDefinition,
   type ModelScenario,
 } from './model_scenario.ts';
-import type { Client } from '../../sim/run/clients.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import { impossible } from '../../sim/checkers/linearizability/model.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
-import type { WorkloadRecord, HistoryModel } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord, HistoryModel } from '../../sim/run/scenario/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

@@ -6,8 +6,8 @@
  *     n1 reports n3 as dead        first detection
  *     n4 reports n3 as dead        last detection
  */
-import type { Client } from '../../sim/run/clients.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

@@ -21,7 +21,7 @@
  */
 import type { NodeState, Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';
-import { refused } from '../../sim/run/process.ts';
+import { refused } from '../../sim/run/machines/process.ts';
 import { type Transaction, Zab } from './zab.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 

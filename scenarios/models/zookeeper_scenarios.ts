@@ -10,9 +10,9 @@
  *     zookeeper-lock-herd    watch the parent          each release wakes every waiter
  *     zookeeper-lock         watch the predecessor     each release wakes one waiter
  */
-import type { Client } from '../../sim/run/clients.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import { impossible, type Model } from '../../sim/checkers/linearizability/model.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

@@ -24,8 +24,8 @@ import {
   anyClientRequest,
   type AnyRequestOptions,
   anyWatchRequest,
-} from '../../sim/services/etcd/any_request.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+} from '../../sim/services/etcd/workload/any_request.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traffic.ts';

@@ -14,9 +14,9 @@ import {
   checkAuthWindows,
   type PermissionChange,
 } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
-import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import { anyClientRequest } from '../../sim/services/etcd/workload/any_request.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
 import { msg } from '../../sim/base/message.ts';

@@ -7,7 +7,7 @@ import type { ByteString } from '../../core/base/bytes.ts';
 import type { Outcome } from '../../core/client/api.ts';
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';

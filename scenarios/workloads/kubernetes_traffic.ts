@@ -3,7 +3,7 @@
  * list's revision, and optimistic writes.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 import { checkInput } from '../../sim/base/input.ts';

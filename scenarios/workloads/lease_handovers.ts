@@ -3,8 +3,8 @@
  * `leaseLifetimeMsMax` computes the resulting limit, and `checkLeaseLifetimes` enforces it.
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';

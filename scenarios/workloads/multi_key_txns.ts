@@ -5,8 +5,8 @@
 import type { RequestOp } from '../../core/api/kv.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { KeyValue, LeaseId } from '../../core/store/mvcc/revision.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';

@@ -5,10 +5,10 @@
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';

@@ -14,8 +14,8 @@ import {
   type Hold,
   type Use,
 } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, Topic } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';

@@ -2,7 +2,7 @@
  * The basic workload: clients get, put, compare-and-swap and delete a few keys. Each key is checked as an
  * independent register.
  */
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';

@@ -3,8 +3,8 @@
  * none.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';

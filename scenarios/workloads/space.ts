@@ -1,6 +1,6 @@
 /** The error that writers get when the database exceeds its quota (etcd's NOSPACE alarm). */
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';

@@ -5,8 +5,8 @@
 import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Goal } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { Goal } from '../../sim/run/scenario/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkInput } from '../../sim/base/input.ts';

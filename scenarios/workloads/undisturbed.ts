@@ -4,8 +4,8 @@
  * faults, where no request has to wait for an election.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { type RegistersOptions, registers } from './registers.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';

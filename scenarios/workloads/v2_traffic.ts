@@ -4,8 +4,8 @@
  */
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';

@@ -6,9 +6,13 @@ import { type V2WatchGuarantee, v2WatchGuarantees } from '../../sim/services/etc
 import type { V2Operation, V2Watch, V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import { type OpenV2Watch, type V2WatchRequested, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
+import {
+  type OpenV2Watch,
+  type V2WatchRequested,
+  v2WatchTopics,
+} from '../../sim/services/etcd/workload/v2.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
 import { msg } from '../../sim/base/message.ts';

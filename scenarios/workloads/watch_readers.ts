@@ -2,7 +2,7 @@
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { WatchUpdate, WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { compactorSchema, watchReadersSchema } from './options.ts';

@@ -16,7 +16,7 @@ import {
   type HistoryCheckOptions,
   type HistoryCheckResult,
   parseRecorded,
-} from './history_file.ts';
+} from '../files/history_file.ts';
 
 export { HistoryFormatError };
 export type {
@@ -33,7 +33,7 @@ export {
   type HistoryCheckOptions,
   modelNames,
   type HistoryViolation,
-} from './history_file.ts';
+} from '../files/history_file.ts';
 export {
   type CheckOptions,
   checkAgainstModel,

@@ -5,12 +5,16 @@
  * with a violation is a normal result. Invalid input throws UsageError.
  */
 import * as z from 'zod';
-import { findScenario } from '../../scenarios/catalogue.ts';
+import { builtInScenarios } from '../../scenarios/catalogue.ts';
+import { type LoadedScenario, ScenarioLoader } from '../load/loader.ts';
+import { withUpstream } from '../services/etcd/upstream/service.ts';
+export { SimTestError } from '../testing/running_test.ts';
+export type { SimTestOptions } from '../testing/options.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { asRecorded, withEarnedVerdict } from '../run/earned_pass.ts';
+import { asRecorded, withEarnedVerdict } from '../run/verdict/earned_pass.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
-import type { Machines, Scenario } from '../run/scenario.ts';
+import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
 import { attemptsDefault, shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
@@ -19,17 +23,17 @@ import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../serv
 import type { RunFile } from '../trace/codec.ts';
 import type { RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
-import { completeScenario } from './complete_scenario.ts';
-import { explainModuleState } from './confirm.ts';
-import { describeFailingPoints, summarizeSearch, verdictOfSearch } from './crash_point_report.ts';
-import type { DefaultMachines } from './pure/index.ts';
-import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
-import { recordedRequest, recordedScenario, resolveScenario } from './run_request.ts';
-import { overridesSchema, type RunOverrides } from './run_overrides.ts';
-import { type SimTest, simTestOf } from './sim_test.ts';
-import { callerOf } from './user_code.ts';
-import { explained, explainedShrunk } from './explained_run.ts';
-import { formatExplanation, formatMarkdown } from './explanation_text.ts';
+import { explainModuleState } from '../pool/confirm.ts';
+import { describeFailingPoints, summarizeSearch, verdictOfSearch } from '../report/crash_point_report.ts';
+import type { DefaultMachines } from '../load/scenario_schema.ts';
+import { differenceLines } from '../report/events_text.ts';
+import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
+import { isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
+import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
+import { type SimTest, simTestOf } from '../testing/sim_test.ts';
+import { callerOf } from '../load/user_code.ts';
+import { explained, explainedShrunk } from '../report/explained_run.ts';
+import { formatExplanation, formatMarkdown } from '../report/explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 
 export { go, type GoMachine, type GoOptions, type GoService, type PerMachine } from '../runtimes/go/go.ts';
@@ -47,8 +51,8 @@ export type { RedisDirectives, RedisOptions } from '../services/redis/config.ts'
 export type { RedisCommandOptions, RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
 export type { CrashPointFault, CrashPointOptions } from '../search/crash_points.ts';
-export * from './pure/index.ts';
-export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
+export * from './browser.ts';
+export type { SimTest } from '../testing/sim_test.ts';
 export type { RunOverrides, WrittenFiles };
 
 /**
@@ -83,6 +87,8 @@ export interface ShrinkOptions {
   /** The scenario of a trace that is not from the catalogue. */
   readonly scenario?: ScenarioInput;
 }
+
+const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
 const runOptionsSchema = overridesSchema.extend({ seed: wholeNumber(0).optional() });
 const shrinkOptionsSchema = z
@@ -163,7 +169,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
   options: RunOptions = {},
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
-  const request = { ...resolveRunnable(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
+  const request = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
   return resultOf(withEarnedVerdict(explainModuleState(request, runScenario(request))), request, {});
 }
 
@@ -258,11 +264,8 @@ export function tryCrashPoints<
   const overrides = Object.fromEntries(
     Object.entries(options).filter(([key]) => key in overridesSchema.shape),
   );
-  const resolved = resolveRunnable(scenario, callerOf(tryCrashPoints).file);
-  const search = new CrashPointSearch(
-    { ...resolved, ...overrides, seed: String(options.seed ?? 1) },
-    options,
-  );
+  const base = { scenario: load(scenario, callerOf(tryCrashPoints).file), ...overrides };
+  const search = new CrashPointSearch({ ...base, seed: String(options.seed ?? 1) }, options);
   while (search.advance());
   return {
     passed: verdictOfSearch(search) === 'passed',
@@ -270,7 +273,7 @@ export function tryCrashPoints<
     runs: search.runs,
     summary: summarizeSearch(search),
     failures: search.failures.map((group) => ({
-      run: resultOf(group.file, { ...resolved, ...overrides, seed: group.file.info.seed }, {}),
+      run: resultOf(group.file, { ...base, seed: group.file.info.seed }, {}),
       faults: group.faults,
       lines: describeFailingPoints(group),
     })),
@@ -292,23 +295,23 @@ const { test: jestTest, expect: jestExpect } = globalThis as {
  *
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
-export const simTest: SimTest = simTestOf(jestTest === undefined ? 'node' : 'jest', (name, timeout, body) => {
-  if (process.env['VITEST'] !== undefined)
-    throw new UsageError("under vitest, import simTest from 'detcd/vitest'");
-  if (jestTest !== undefined)
-    jestTest(name, () => body(undefined, jestExpect?.getState?.().currentTestName), timeout);
-  else
-    void process
-      .getBuiltinModule('node:test')
-      .test(name, { timeout }, ({ fullName }) => body(undefined, fullName));
-});
+export const simTest: SimTest = simTestOf(
+  loader,
+  jestTest === undefined ? 'node' : 'jest',
+  (name, timeout, body) => {
+    if (process.env['VITEST'] !== undefined)
+      throw new UsageError("under vitest, import simTest from 'detcd/vitest'");
+    if (jestTest !== undefined)
+      jestTest(name, () => body(undefined, jestExpect?.getState?.().currentTestName), timeout);
+    else
+      void process
+        .getBuiltinModule('node:test')
+        .test(name, { timeout }, ({ fullName }) => body(undefined, fullName));
+  },
+);
 
-type ResolvedScenario = Pick<RunRequest, 'scenario' | 'source'>;
-
-function resolveRunnable(scenario: unknown, caller: string): ResolvedScenario {
-  return typeof scenario === 'string'
-    ? resolveScenario(scenario)
-    : { scenario: completeScenario(scenario, caller) };
+function load(scenario: unknown, caller: string): LoadedScenario {
+  return typeof scenario === 'string' ? loader.load(scenario) : loader.loadObject(scenario, caller);
 }
 
 interface Recording {
@@ -325,7 +328,6 @@ function resultOf<More extends object>(
   more: More,
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
-  const { scenario, source } = request;
   const { verdict, faultSchedule, summary, digest, warnings = [] } = file.info;
   const { passed, violations, checks } = verdict;
   let saved: RunFile | undefined;
@@ -351,7 +353,7 @@ function resultOf<More extends object>(
   };
   recordings.set(result, {
     file,
-    request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },
+    request: { scenario: request.scenario, ...recordedRequest(file.info) },
   });
   return result;
 }
@@ -365,13 +367,12 @@ function recordingOf(recorded: Run | string, scenario: ScenarioInput | undefined
   const file = readRunFile(recorded);
   if (file.info.options.imported !== undefined)
     throw new UsageError(`${recorded} was recorded on imported data directories: use the CLI with --import.`);
-  if (scenario === undefined && findScenario(file.info.scenario) === undefined)
+  if (scenario === undefined && !isOfBuiltIn(loader, file.info))
     throw new UsageError(
       `${recorded} was recorded with a custom scenario, ${file.info.scenario}: pass that scenario too.`,
     );
-  const found =
-    scenario === undefined
-      ? recordedScenario(file.info, recorded, undefined)
-      : resolveRunnable(scenario, caller);
-  return { file, request: { ...found, ...recordedRequest(file.info) } };
+  return {
+    file,
+    request: { scenario: load(scenario ?? file.info.scenario, caller), ...recordedRequest(file.info) },
+  };
 }

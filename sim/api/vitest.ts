@@ -3,9 +3,13 @@
  * dependency.
  */
 import { it, vi } from 'vitest';
-import { type SimTest, simTestOf } from './sim_test.ts';
+import { type SimTest, simTestOf } from '../testing/sim_test.ts';
+import { ScenarioLoader } from '../load/loader.ts';
+import { withUpstream } from '../services/etcd/upstream/service.ts';
+export { SimTestError } from '../testing/running_test.ts';
+export type { SimTestOptions } from '../testing/options.ts';
 
-export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
+export type { SimTest } from '../testing/sim_test.ts';
 
 /**
  * Declares a vitest test that runs a scenario with many seeds. See `SimTest` for its behaviour and errors.
@@ -17,6 +21,8 @@ export { type SimTest, SimTestError, type SimTestOptions } from './sim_test.ts';
  * simTest('etcd survives random faults', { machines: { etcd: etcd() }, seeds: 20 });
  */
 export const simTest: SimTest = simTestOf(
+  // A test passes its scenario as an object or a file, so this entry point does not load the catalogue.
+  new ScenarioLoader({ extendService: withUpstream }),
   'vitest',
   (name, timeout, body) =>
     it(name, { timeout }, ({ task }) => {

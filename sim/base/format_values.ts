@@ -10,3 +10,13 @@ export function formatKnobs(knobs: Readonly<Record<string, number>> = {}): strin
     .map(([name, value]) => `${name} ${value}`)
     .join(', ');
 }
+
+/** Formats a number with thousands separators: `12,345`. */
+export function grouped(value: number): string {
+  return String(value).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
+}
+
+/** Formats a duration as a flag takes it: `30s` or `1500ms`. */
+export function durationText(ms: number): string {
+  return ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`;
+}

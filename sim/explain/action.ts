@@ -5,7 +5,7 @@
 import { printable } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { renderField, type StructuredMessage } from '../base/message.ts';
-import type { Moment, Recorder } from '../run/recorder.ts';
+import type { Moment, Recorder } from '../run/world/recorder.ts';
 import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { LocalStep, Payload } from '../trace/explanation.ts';

@@ -13,7 +13,7 @@ import { UsageError } from '../base/usage_error.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type RunRequest } from '../run/run.ts';
-import type { Recorder } from '../run/recorder.ts';
+import type { Recorder } from '../run/world/recorder.ts';
 import { caseOf, requestOfCase } from '../search/candidates.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';

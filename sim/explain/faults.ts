@@ -7,7 +7,7 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import { referencesIn } from '../faults/fields.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
 import { type FaultAction, isAnnotation, type ScheduledFault } from '../faults/schedule.ts';
-import type { CompleteScenario } from '../run/scenario.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { isRepair } from '../search/recovery.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ExplainedFault } from '../trace/explanation.ts';

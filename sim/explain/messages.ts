@@ -11,7 +11,7 @@ import { type ByteString, toBytes, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
-import type { ByteStream, HeaderList, Moment, RecordedCall, Transfer } from '../run/recorder.ts';
+import type { ByteStream, HeaderList, Moment, RecordedCall, Transfer } from '../run/world/recorder.ts';
 import type { Payload } from '../trace/explanation.ts';
 import { argument, dropReasons, Kind, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';

@@ -11,7 +11,7 @@ import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { parseLogLine } from '../trace/log_formats.ts';
-import type { LogLine } from '../run/logs.ts';
+import type { LogLine } from '../run/world/logs.ts';
 import { Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import {

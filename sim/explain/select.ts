@@ -16,7 +16,7 @@
  */
 import { formatShortTime } from '../faults/schedule.ts';
 import { type MessageField, msg } from '../base/message.ts';
-import type { StateRead } from '../run/recorder.ts';
+import type { StateRead } from '../run/world/recorder.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
 import {

@@ -5,12 +5,12 @@
  *     HTTP/1     responses answer requests in order (RFC 9112, section 9.3.2)
  *     HTTP/2     by stream (RFC 9113). A gRPC stream has one message for each length-prefixed record
  *     RESP       Redis's protocol (resp.ts)
- *     SQL        by the statements that a database's service has traced (see sim/run/sql.ts)
+ *     SQL        by the statements that a database's service has traced (see sim/run/machines/sql.ts)
  *     other      each write is a message, and none is paired
  *
  * The input is whatever a program wrote, so every decoder stops at the first thing that it cannot parse.
  */
-import type { HeaderList } from '../run/recorder.ts';
+import type { HeaderList } from '../run/world/recorder.ts';
 import { describeCommand, describeResp, readResp, type RespFrame, RespPairing } from './resp.ts';
 import { formatSqlBody, formatSqlResult, type SqlFacts } from '../trace/sql.ts';
 

@@ -30,16 +30,16 @@ import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
-import { type ClientPool, ScriptClients } from './clients.ts';
-import { explainedBy } from './earned_pass.ts';
-import { countFaultFamilies } from './fault_counts.ts';
-import { FaultInjector } from './fault_injector.ts';
-import { DrawnInput } from './input.ts';
-import { layoutOf, type ServiceGroup } from './layout.ts';
-import { VirtualMachine } from './machine.ts';
-import { countOperations } from './operation_kinds.ts';
-import { limitOperations } from './partial_workload.ts';
-import { ProcessMachine } from './process_machine.ts';
+import { type ClientPool, ScriptClients } from './workload/clients.ts';
+import { explainedBy } from './verdict/earned_pass.ts';
+import { countFaultFamilies } from './verdict/fault_counts.ts';
+import { FaultInjector } from './machines/fault_injector.ts';
+import { DrawnInput } from './workload/input.ts';
+import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
+import { VirtualMachine } from './machines/machine.ts';
+import { countOperations } from './verdict/operation_kinds.ts';
+import { limitOperations } from './workload/partial_workload.ts';
+import { ProcessMachine } from './machines/process_machine.ts';
 import {
   checkFinalState,
   checkModel,
@@ -47,18 +47,23 @@ import {
   watchInvariant,
   watchLiveness,
   withEvidence,
-} from './properties.ts';
-import { Reads } from './reads.ts';
-import { awaitNetwork, livenessDeadlineMs } from './recovery.ts';
-import { reloaderOf } from './reload.ts';
-import { readiness, rootCauseFirst } from './root_cause.ts';
-import type { CompleteScenario, RunState } from './scenario.ts';
-import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
-import { WorkloadPhases } from './workload_phases.ts';
-import { programScript, type WorkloadRuntime } from './workload_program.ts';
-import { World } from './world.ts';
-import { withoutCombinations } from './deployment.ts';
-import { Recorder } from './recorder.ts';
+} from './verdict/properties.ts';
+import { Reads } from './verdict/reads.ts';
+import { awaitNetwork, livenessDeadlineMs } from './verdict/recovery.ts';
+import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
+import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
+import type { CompleteScenario, RunState } from './scenario/scenario.ts';
+import {
+  type CheckReport,
+  instanceSchema,
+  type RunParameters,
+  type ServiceInstance,
+} from './scenario/service.ts';
+import { WorkloadPhases } from './workload/workload_phases.ts';
+import { programScript, type WorkloadRuntime } from './workload/workload_program.ts';
+import { World } from './world/world.ts';
+import { withoutCombinations } from './scenario/deployment.ts';
+import { Recorder } from './world/recorder.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
@@ -83,9 +88,9 @@ export function runScenario(
 
 /** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
 export function openRun(request: RunRequest): Run {
-  const reload = reloaderOf(request.scenario);
-  const scenario = reload?.() ?? request.scenario;
-  return deterministic(() => new Run({ ...request, scenario }, reload));
+  const origin = originOf(request.scenario);
+  const scenario = origin?.reload?.() ?? request.scenario;
+  return deterministic(() => new Run({ ...request, scenario }, origin));
 }
 
 /** The string from which all random streams of a run derive. */
@@ -144,8 +149,8 @@ export class Run {
   private woundDown = false;
   private bootOutlastedFaults = false;
 
-  constructor(request: RunRequest, reload?: () => CompleteScenario) {
-    const { scenario, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
+  constructor(request: RunRequest, { source, reload }: ScenarioOrigin = {}) {
+    const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
     checkRequest(request, primary);

@@ -16,10 +16,10 @@ import { UsageError, wholeNumber } from '../base/input.ts';
 import { type NemesisOptions, targetsOf } from '../faults/default_nemesis.ts';
 import type { FaultAction, ScheduledFault } from '../faults/schedule.ts';
 import { type FaultTrigger, triggerAt } from '../faults/trigger.ts';
-import { type InconclusiveReason, inconclusiveReasons } from '../run/earned_pass.ts';
-import { reloaderOf, setReloader } from '../run/reload.ts';
+import { type InconclusiveReason, inconclusiveReasons } from '../run/verdict/earned_pass.ts';
+import { originOf, withOrigin } from '../run/scenario/origin.ts';
 import { openRun, type RunRequest, runScenario } from '../run/run.ts';
-import type { AnyService } from '../run/service.ts';
+import type { AnyService } from '../run/scenario/service.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
@@ -177,9 +177,11 @@ function rolloutOf(given: RunRequest): ScheduledFault[] {
     kind === 'versions' || Object.values(parts).some(hasVersions);
   if (!Object.values(request.scenario.machines).some(hasVersions)) return [];
   const nemesis = { faults: [] };
-  const scenario = { ...request.scenario, nemesis };
-  const reload = reloaderOf(request.scenario);
-  if (reload !== undefined) setReloader(scenario, () => ({ ...reload(), nemesis }));
+  const reload = originOf(request.scenario)?.reload;
+  const scenario = withOrigin(
+    { ...request.scenario, nemesis },
+    { ...(reload && { reload: () => ({ ...reload(), nemesis }) }) },
+  );
   return runScenario({ ...request, scenario }).info.faultSchedule.filter(({ kind }) => kind === 'upgrade');
 }
 

@@ -5,7 +5,7 @@
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { layoutOf } from '../run/layout.ts';
+import { layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';

@@ -9,9 +9,9 @@
  *
  * So if such code may have reported the violation, operations are removed only from the end.
  */
-import { noFailure } from '../run/process.ts';
-import { checkId } from '../run/reads.ts';
-import type { CompleteScenario } from '../run/scenario.ts';
+import { noFailure } from '../run/machines/process.ts';
+import { checkId } from '../run/verdict/reads.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Violation } from '../trace/violation.ts';
 

@@ -14,7 +14,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import type { CompleteScenario } from '../run/scenario.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Violation } from '../trace/violation.ts';

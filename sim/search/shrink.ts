@@ -22,7 +22,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
-import { type Layout, layoutOf } from '../run/layout.ts';
+import { type Layout, layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';

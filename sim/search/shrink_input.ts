@@ -7,9 +7,9 @@
  *     input    a   b   c         c
  *     fault           ^         ^
  */
-import { DrawnInput } from '../run/input.ts';
+import { DrawnInput } from '../run/workload/input.ts';
 import { type RunRequest, worldSeedOf } from '../run/run.ts';
-import { rootStream } from '../run/world.ts';
+import { rootStream } from '../run/world/world.ts';
 import type { Search, ShrinkCase } from './candidates.ts';
 import { loadCalls } from './shrunk_steps.ts';
 

@@ -2,7 +2,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { timesText } from '../checkers/linearizability/report.ts';
 import { type FaultAction, isAnnotation, formatShortTime } from '../faults/schedule.ts';
-import { finalKey } from '../run/partial_workload.ts';
+import { finalKey } from '../run/workload/partial_workload.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';

@@ -6,7 +6,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { isAnnotation } from '../faults/schedule.ts';
-import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/earned_pass.ts';
+import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/verdict/earned_pass.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';

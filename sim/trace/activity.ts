@@ -1,4 +1,4 @@
-/** What a run exercised. Summed over seeds, it decides whether a pass was earned (sim/run/earned_pass.ts). */
+/** What a run exercised. Summed over seeds, it decides whether a pass was earned (sim/run/verdict/earned_pass.ts). */
 import type { StructuredMessage } from '../base/message.ts';
 
 /** What a run exercised. It is plain JSON. A built-in scenario records only its faults. */

@@ -95,11 +95,11 @@ export interface RunOptions {
    * needs the same directories.
    */
   readonly imported?: readonly ImportedRecord[];
-  /** The scenario's file, unless the scenario is built in. A replay needs the same file. */
+  /** The scenario's file, unless the scenario is built in. A replay needs that file. */
   readonly source?: ScenarioSource;
 }
 
-/** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/knobs.ts. */
+/** The knobs that differ from their defaults, by name. etcd's are in sim/services/etcd/state/knobs.ts. */
 export type Knobs = Readonly<Record<string, number>>;
 
 /**
@@ -125,12 +125,15 @@ export interface KeptOperations {
   readonly atNs: number;
 }
 
-/** Identifies the version of a scenario file that a run used. */
+/** Identifies the file that defines a user's scenario. */
 export interface ScenarioSource {
   /** The file name, without its directory. */
   readonly file: string;
-  /** The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. */
-  readonly crc32c: string;
+  /**
+   * The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. Absent if the file
+   * passed the scenario to `simTest` or `run` as an object.
+   */
+  readonly crc32c?: string;
 }
 
 /** An imported data directory. Ids are hexadecimal, as etcd prints them. */

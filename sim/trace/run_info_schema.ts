@@ -175,7 +175,7 @@ const runInfo = z.object({
     imported: z.optional(
       arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),
     ),
-    source: z.optional(z.object({ file: name, crc32c: name })),
+    source: z.optional(z.object({ file: name, crc32c: z.optional(name) })),
   }),
   input: z.optional(text),
   faultSchedule: arrayOf(z.object({ atNs: count, kind: name })),

@@ -1,6 +1,6 @@
 /**
  * Tracks the call into a user's code that this thread is executing. No virtual time passes inside such a
- * call, so a watchdog that keeps finding the same one has found an endless loop (sim/api/watchdog.ts).
+ * call, so a watchdog that keeps finding the same one has found an endless loop (sim/watchdog/watchdog.ts).
  */
 
 /** What was called. A `property` is any function of `always`, `eventually`, `sometimes` or `model`. */

@@ -9,7 +9,7 @@ import { checkLinearizability, kvModelFor } from '../../sim/checkers/linearizabi
 import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { checkPacked, checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { PackedHistory } from '../../sim/services/etcd/checkers/store/packed_history.ts';
-import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/files/history_file.ts';
 import { checkWatches } from '../../sim/services/etcd/checkers/watches.ts';
 import { drawFrom, type HistoryShape, realHistory } from '../checkers/linearizability/histories.ts';
 import { anomalies } from '../checkers/linearizability/anomalies.ts';

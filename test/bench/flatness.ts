@@ -1,6 +1,6 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { mixedRegisters, registers, type RegistersOptions } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { cpuSecondsOf, type Figure } from './measure.ts';
 
 type MakeCluster = (members: number, clients: number, seed: string) => Cluster;

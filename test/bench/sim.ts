@@ -2,15 +2,15 @@ import { gzipSync } from 'node:zlib';
 import { nsPerMs } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { registers } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { explore } from '../../sim/services/etcd/raft_search.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import { explore } from '../../sim/services/etcd/explore/raft_search.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { benchFlatness, benchRegisters } from './flatness.ts';
 import { cpuSecondsOf, type Figure, leastCpuSeconds } from './measure.ts';
 import { benchSeeking } from './seeking.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 
 const members = 5;

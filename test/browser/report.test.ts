@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { recordOutcome } from '../../sim/api/suite_index.ts';
+import { recordOutcome } from '../../sim/report/suite_index.ts';
 import { bin } from '../cli/run_here.ts';
 import { lostResponse, shop, writer } from '../report/programs.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { expect, it } from 'vitest';
-import { bugsDocument } from '../../sim/api/bug_gallery.ts';
+import { bugsDocument } from './document.ts';
 import { root } from '../tidy/sources.ts';
 
 it('docs/reference/known-bugs.md matches the registry, the scripts and the last hunt (DETCD_UPDATE=1 regenerates it)', () => {

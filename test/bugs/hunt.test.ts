@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { swarmRuns } from '../../sim/search/swarm.ts';
 import {
+  huntPlan,
   type HuntResult,
-  mergeHuntResults,
-  huntRuns,
-  scenariosToSearch,
   isCaught,
   medianRuns,
+  mergeHuntResults,
+  scenariosToSearch,
 } from '../../scenarios/bugs/hunt.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { detcdHere } from '../cli/run_here.ts';
@@ -28,7 +29,7 @@ describe('a hunt', () => {
   });
 
   it('runs every scenario with one seed before moving to the next seed', () => {
-    const runs = [...huntRuns({ hunt: ['one', 'two'] }, 5)];
+    const runs = [...swarmRuns(huntPlan({ hunt: ['one', 'two'] }, 5))];
     expect(runs.map(({ scenario, seed }) => `${scenario} ${seed}`)).toEqual([
       'one 1',
       'two 1',

@@ -14,7 +14,7 @@ import type {
   AuthOutput,
 } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
+import { anyClientRequest } from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { itLong, runs } from '../runs.ts';
 import { AuthBench } from '../store/auth/support.ts';

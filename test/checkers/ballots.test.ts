@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Invariants } from '../../sim/services/etcd/invariants.ts';
+import { Invariants } from '../../sim/services/etcd/invariants/invariants.ts';
 
 function found(act: (checks: Invariants) => void): string[] {
   const checks = new Invariants(5, (member) => `n${member}`);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Invariants } from '../../sim/services/etcd/invariants.ts';
-import type { DurableLogs } from '../../sim/services/etcd/quorum_invariants.ts';
+import { Invariants } from '../../sim/services/etcd/invariants/invariants.ts';
+import type { DurableLogs } from '../../sim/services/etcd/invariants/quorum_invariants.ts';
 
 const three = { voters: [1, 2, 3], outgoing: [] };
 const log = 'member/wal/0.wal';

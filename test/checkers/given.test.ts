@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/files/history_file.ts';
 
 /** Regression tests: small histories that once got the wrong verdict. */
 it.each([

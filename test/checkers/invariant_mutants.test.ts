@@ -3,13 +3,17 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
-import { invariantGuarantees, type InvariantName, Invariants } from '../../sim/services/etcd/invariants.ts';
+import {
+  invariantGuarantees,
+  type InvariantName,
+  Invariants,
+} from '../../sim/services/etcd/invariants/invariants.ts';
 import { drawFrom } from './linearizability/histories.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { Member } from '../../core/server/member.ts';
 import { Backend } from '../../core/storage/backend/backend.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 import { runs } from '../runs.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Invariants } from '../../sim/services/etcd/invariants.ts';
+import { Invariants } from '../../sim/services/etcd/invariants/invariants.ts';
 
 const none = (): number => -1;
 

@@ -9,11 +9,11 @@ import type { Store } from '../../scenarios/models/multiraft.ts';
 import type { RedisProgram } from '../../scenarios/models/redis_sentinel.ts';
 import type { Server } from '../../scenarios/models/zookeeper.ts';
 import { calls } from '../../sim/api/checkers.ts';
-import { evaluate } from '../../sim/run/findings.ts';
-import type { ClientNote } from '../../sim/run/logs.ts';
-import { checkFinalState, checkModel } from '../../sim/run/properties.ts';
+import { evaluate } from '../../sim/run/verdict/findings.ts';
+import type { ClientNote } from '../../sim/run/world/logs.ts';
+import { checkFinalState, checkModel } from '../../sim/run/verdict/properties.ts';
 import { openRun } from '../../sim/run/run.ts';
-import type { CompleteScenario, WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { CompleteScenario, WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
 import { verbatim } from '../../sim/base/message.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Invariants } from '../../sim/services/etcd/invariants.ts';
+import { Invariants } from '../../sim/services/etcd/invariants/invariants.ts';
 
 const nameOf = (member: number): string => `n${member}`;
 const voter = (id: number) => ({ id, isLearner: false });

@@ -5,7 +5,7 @@ import {
   watchChannelSlots,
   watchControlSlots,
 } from '../../core/limits.ts';
-import { Invariants, type MemberGauges } from '../../sim/services/etcd/invariants.ts';
+import { Invariants, type MemberGauges } from '../../sim/services/etcd/invariants/invariants.ts';
 
 const calm: MemberGauges = {
   inflightMessages: inflightMessagesMax,

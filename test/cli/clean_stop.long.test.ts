@@ -12,7 +12,7 @@ import { contentsOfStore, storeOf } from '../storage/directories.ts';
 import { DiskBench } from '../world/disk/host.ts';
 import { terminateMember } from '../../cli/commands/export.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
-import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
+import type { ImportedDirectory } from '../../sim/services/etcd/state/world.ts';
 
 function started(scenarioName: string, seed: string): Run {
   const scenario = findScenario(scenarioName);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { firstDifferentEvent } from '../../cli/commands/diff.ts';
-import { grouped } from '../../sim/api/format.ts';
+import { grouped } from '../../sim/base/format_values.ts';
 import { runScenario, type RunRequest } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';

@@ -6,7 +6,7 @@ import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
-import { readRunFile } from '../../sim/api/run_files.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 import { requestOf } from '../../cli/shared/run_selection.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
@@ -14,7 +14,7 @@ import { firstDifference } from '../../sim/trace/trace.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { detcdHere } from './run_here.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 let folder = '';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { historyTimeline } from '../../cli/shared/history_timeline.ts';
-import { checkParsedHistory, parseRecorded } from '../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../sim/files/history_file.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 
 const log = [

@@ -2,7 +2,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readRunFile } from '../../sim/api/run_files.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 import { requestOf } from '../../cli/shared/run_selection.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';

@@ -5,9 +5,9 @@
 import { describe, expect, it } from 'vitest';
 import { readImports } from '../../cli/data_directory/import_directory.ts';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
-import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
-import type { VirtualMachine } from '../../sim/run/machine.ts';
+import type { VirtualMachine } from '../../sim/run/machines/machine.ts';
 import { openRun } from '../../sim/run/run.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { Kind } from '../../sim/trace/kinds.ts';

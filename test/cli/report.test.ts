@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { formatFooter, formatRow, formatRunReport } from '../../cli/shared/run_report.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
-import { runExitCode } from '../../sim/api/verdict.ts';
+import { runExitCode } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { createViolation } from '../../sim/trace/violation.ts';

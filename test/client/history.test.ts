@@ -5,8 +5,12 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../../scenarios/worklo
 import { roles } from '../../scenarios/workloads/traffic.ts';
 import { watchReaders } from '../../scenarios/workloads/watch_readers.ts';
 import { watchResponseKind } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { etcdHistoryOf, type RecordedWatch, registersOf } from '../../sim/services/etcd/call_history.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import {
+  etcdHistoryOf,
+  type RecordedWatch,
+  registersOf,
+} from '../../sim/services/etcd/clients/call_history.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';

@@ -3,7 +3,7 @@ import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import type { EtcdClient, KeeperState, Outcome, Task } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { finish, runMs, simulated, storeOf } from './simulated.ts';

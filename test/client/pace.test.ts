@@ -7,8 +7,8 @@ import { mixedRegisters, registers } from '../../scenarios/workloads/registers.t
 import { turnedAwayTopic } from '../../scenarios/workloads/traffic.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';

@@ -1,8 +1,8 @@
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { openCluster } from '../etcd/open_cluster.ts';
 

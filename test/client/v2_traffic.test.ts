@@ -4,8 +4,8 @@ import { v2Keys } from '../../scenarios/etcd/v2_keys.ts';
 import { checkV2Traffic } from '../../scenarios/workloads/v2_traffic.ts';
 import type { V2Operation } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario.ts';
-import type { ClientNote } from '../../sim/run/logs.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
+import type { ClientNote } from '../../sim/run/world/logs.ts';
 
 /** Runs the v2 scenario briefly, and returns the records that its clients logged. */
 function notesOf(seed: string): readonly ClientNote[] {

@@ -6,10 +6,10 @@ import { checkV2Watchers, watchesOf } from '../../scenarios/workloads/v2_watches
 import type { V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
-import type { ClientNote } from '../../sim/run/logs.ts';
+import type { ClientNote } from '../../sim/run/world/logs.ts';
 
 /**
  * Returns the records that the clients logged while the workload ran. With `isWhole`, it also runs the

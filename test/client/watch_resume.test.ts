@@ -1,8 +1,8 @@
 import { revisionOf } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../core/client/keys.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { itLong, runs } from '../runs.ts';
 import {

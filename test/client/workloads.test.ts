@@ -11,7 +11,7 @@ import { compactor, watchReaders } from '../../scenarios/workloads/watch_readers
 import { watchResponseKind } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { itLong, sample } from '../runs.ts';
 

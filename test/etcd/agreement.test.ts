@@ -3,8 +3,8 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../core/server/member.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { differentHashes, laggingWatchers } from '../../sim/services/etcd/convergence.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import { differentHashes, laggingWatchers } from '../../sim/services/etcd/builtin/convergence.ts';
 import { openCluster } from './open_cluster.ts';
 
 function idleCluster(): Cluster {

@@ -2,7 +2,12 @@ import { expect, test } from 'vitest';
 import { rpcs, snapshotRpc, validateRequest, watchRpc } from '../../core/api/rpcs.ts';
 import type { AnySchema } from '../../core/api/schema.ts';
 import { ProtobufReader } from '../../core/base/protobuf.ts';
-import { anyClientRequest, anyRequest, anyV2Request, entryOf } from '../../sim/services/etcd/any_request.ts';
+import {
+  anyClientRequest,
+  anyRequest,
+  anyV2Request,
+  entryOf,
+} from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
 const requests = { ...rpcs, watch: watchRpc, snapshot: snapshotRpc };

@@ -3,7 +3,7 @@ import { afterAll, expect, it } from 'vitest';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { isThorough } from '../runs.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 
 /**
  * Pinned trace digests. They also check that every machine and JavaScript engine produces the same bytes. If

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';

@@ -6,7 +6,7 @@ import { etcdMixes, etcdTraffic } from '../../scenarios/workloads/etcd_traffic.t
 import { roles } from '../../scenarios/workloads/traffic.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 

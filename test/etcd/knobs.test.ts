@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { memberLimits } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { requestOf } from '../../cli/shared/run_selection.ts';
-import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/knobs.ts';
+import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/state/knobs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { UsageError } from '../../sim/base/input.ts';

@@ -37,7 +37,7 @@ import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { Attempts, TrackedTokens } from '../../sim/services/etcd/response_invariants.ts';
+import { Attempts, TrackedTokens } from '../../sim/services/etcd/invariants/response_invariants.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import {
   clusterOf,
@@ -48,7 +48,7 @@ import {
 } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { scenarioWith } from './fault_scenario.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { isThorough } from '../runs.ts';
 
 const calm = scenarioWith(

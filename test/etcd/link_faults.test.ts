@@ -4,7 +4,7 @@ import { crc32c } from '../../core/base/crc32c.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { makeHeartbeat } from '../../core/raft/message.ts';
 import { encodeMessage } from '../../core/raft/wire.ts';
-import { frameBytes } from '../../sim/services/etcd/streams.ts';
+import { frameBytes } from '../../sim/services/etcd/builtin/member/streams.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, dropReasons } from '../../sim/trace/kinds.ts';
 import { dropsFor, kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';

@@ -1,8 +1,8 @@
 /** A cluster that a test drives directly, with `cluster.run` and `cluster.injector.apply`. */
 import type { BugId } from '../../core/bugs.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { clusterOf, etcd, type EtcdOptions, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 interface ClusterOptions extends EtcdOptions {

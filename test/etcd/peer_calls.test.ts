@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import type { RequestId } from '../../core/base/ids.ts';
 import type { PeerResponse, PeerCall } from '../../core/server/ports.ts';
-import { peerCallTimeoutNs } from '../../sim/services/etcd/limits.ts';
+import { peerCallTimeoutNs } from '../../sim/services/etcd/state/limits.ts';
 import {
   type PeerResponseEnvelope,
   type PeerCallEnvelope,
   PeerCallTransport,
-} from '../../sim/services/etcd/streams.ts';
-import { Ev, type World } from '../../sim/services/etcd/world.ts';
+} from '../../sim/services/etcd/builtin/member/streams.ts';
+import { Ev, type World } from '../../sim/services/etcd/state/world.ts';
 import { openCluster } from './open_cluster.ts';
 
 const call: PeerCall = { kind: 'version' };

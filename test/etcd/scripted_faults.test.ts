@@ -5,7 +5,7 @@ import { emptyGauges } from '../../core/server/observer.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { watchReaders } from '../../scenarios/workloads/watch_readers.ts';
 import { openRun } from '../../sim/run/run.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { dropsFor, kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';

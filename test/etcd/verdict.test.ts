@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { powerFailure } from '../../scenarios/etcd/power_failure.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { type Run, runScenario } from '../../sim/run/run.ts';
 import { firstRead, falsifyRead } from '../recorded_reads.ts';
 import { itLong, runs } from '../runs.ts';

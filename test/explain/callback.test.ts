@@ -1,12 +1,12 @@
 /** Explanations of callback programs, and the parts of an explanation that need no run. */
 import { describe, expect, it } from 'vitest';
-import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { registerModel } from '../../sim/api/checkers.ts';
 import { decodeConnection } from '../../sim/explain/wire.ts';
 import { findWindow } from '../../sim/explain/window.ts';
-import type { Client } from '../../sim/run/clients.ts';
+import type { Client } from '../../sim/run/workload/clients.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { Service } from '../../sim/run/service.ts';
+import type { Service } from '../../sim/run/scenario/service.ts';
 import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { redactRun } from '../../sim/trace/redact.ts';

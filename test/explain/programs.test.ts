@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
 import { formatViolationSection } from '../../cli/shared/run_report.ts';
-import { formatMarkdown, formatMermaid } from '../../sim/api/explanation_text.ts';
-import { none, unique } from '../../sim/run/findings.ts';
-import type { Scenario } from '../../sim/run/scenario.ts';
+import { formatMarkdown, formatMermaid } from '../../sim/report/explanation_text.ts';
+import { none, unique } from '../../sim/run/verdict/findings.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';

@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
-import { explained } from '../../sim/api/explained_run.ts';
+import { explained } from '../../sim/report/explained_run.ts';
 import type { ExplainOptions } from '../../sim/explain/explain.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
-import type { Scenario } from '../../sim/run/scenario.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';

@@ -1,7 +1,7 @@
 /** Where the default nemesis places its faults. The bounds are far from the expected counts. */
 import { beforeAll, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts';

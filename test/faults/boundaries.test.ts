@@ -2,13 +2,13 @@
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { UsageError } from '../../sim/base/input.ts';
 import type { BoundaryFilter, Nemesis } from '../../sim/faults/nemesis.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import type { Scenario } from '../../sim/run/scenario.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { callback, type Machine } from '../../sim/runtimes/callback/callback.ts';
 import { node } from '../../sim/runtimes/node/node.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';

@@ -9,8 +9,8 @@ import {
   type Scenario,
   type Service,
   UsageError,
-} from '../../sim/api/pure/index.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+} from '../../sim/api/browser.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';

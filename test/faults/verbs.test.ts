@@ -6,8 +6,8 @@ import {
   type Scenario,
   scenario,
   UsageError,
-} from '../../sim/api/pure/index.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+} from '../../sim/api/browser.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { Files } from '../../sim/runtimes/callback/files.ts';

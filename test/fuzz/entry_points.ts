@@ -23,7 +23,12 @@ import { bodyOf, encodeMessage, rpcOf } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufWriter } from '../../core/base/protobuf.ts';
 import { MessageType } from '../../core/raft/message.ts';
-import { type AnyKind, anyClientRequest, anyRequest, entryOf } from '../../sim/services/etcd/any_request.ts';
+import {
+  type AnyKind,
+  anyClientRequest,
+  anyRequest,
+  entryOf,
+} from '../../sim/services/etcd/workload/any_request.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import { largeStore } from './large_store.ts';
 import { hostileNumbers, hostileStrings, mutateBytes, mutatedJson } from './mutate.ts';

@@ -13,7 +13,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFi
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { isSealed, seal, sealBytes } from '../../core/storage/backend/page.ts';
 import { FrameWriter, type RecordType, SegmentReader } from '../../core/storage/wal/record.ts';

@@ -13,7 +13,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { killed, survives } from '../serve/server/chaos.ts';
 import { type ClusterIds, type EntryPoint, entryPoints } from './entry_points.ts';

@@ -2,7 +2,7 @@
  * Runs many `detcd` command lines in one process, because process startup would dominate the fuzzing time.
  */
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 
 /** The outcome of one command line. */
 export interface ReadResult {

@@ -12,7 +12,7 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { catchUpEntries } from '../../core/limits.ts';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import { Cluster, type ClusterMember, eventually } from '../serve/server/cluster.ts';
 import type { CanaryOptions, CanaryMember, CanaryEvent } from './canary.ts';
 import type { ClusterIds, EntryPoint } from './entry_points.ts';

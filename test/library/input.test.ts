@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { completeScenario } from '../../sim/api/complete_scenario.ts';
-import { etcd, UsageError } from '../../sim/api/pure/index.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { etcd, UsageError } from '../../sim/api/browser.ts';
 
 function errorOf(attempt: () => unknown): UsageError {
   try {

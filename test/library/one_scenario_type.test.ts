@@ -13,9 +13,10 @@ import {
   scenario,
   type WorkloadClient,
 } from '../../sim/api/library.ts';
-import { runSimTest } from '../../sim/api/sim_test.ts';
+import { runSimTest } from '../../sim/testing/running_test.ts';
 import { project } from '../runtimes/node/project.ts';
 import { itLong } from '../runs.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 
 const program = () => node(join(project({ 'main.cjs': 'setInterval(() => {}, 1000);' }), 'main.cjs'));
 
@@ -58,7 +59,7 @@ describe.each([
       check: () => 'expected "5 s", got "5000 ms"',
     };
     await expect(
-      runSimTest('a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
+      runSimTest(loader, 'a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
     ).rejects.toThrow(
       /scenario\/check: expected "5 s", got "5000 ms"\n[^]*without any fault[^]*report: file:/,
     );
@@ -84,7 +85,7 @@ itLong('runs a scenario that has only a workload on etcd', async () => {
   const only = { workload: registers(mixedRegisters) };
   expect(run(only).summary.revision).toBeGreaterThan(1);
   // One seed's faults can keep a kind of operation from ever succeeding, so the pass takes several.
-  await expect(runSimTest('a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(
+  await expect(runSimTest(loader, 'a', { seeds: 3 }, only, join(project({}), 'a.test.ts'))).resolves.toMatch(
     /3 seeds/,
   );
 });

@@ -14,11 +14,12 @@ import {
   unique,
   type WorkloadClient,
 } from '../../sim/api/library.ts';
-import { runSimTest } from '../../sim/api/sim_test.ts';
+import { runSimTest } from '../../sim/testing/running_test.ts';
 import { runUserScript } from '../../sim/world/script.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
 import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { itLong, sample } from '../runs.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 
 const usual = "name: 'mine', clients: 1, durationMs: 100, *nemesis() {}";
 
@@ -101,7 +102,7 @@ it('simTest also reports a missing yield*', async () => {
       yield* client.sleep(1);
     },
   });
-  await expect(runSimTest('a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'))).rejects.toThrow(
+  await expect(runSimTest(loader, 'a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'))).rejects.toThrow(
     /usage_errors\.test\.ts:\d+:\d+: put\(...\) does nothing without yield\*/,
   );
 });
@@ -125,7 +126,7 @@ it('one missing yield* before a recipe or helper is reported among correct calls
         for (const [name, each] of Object.entries(made)) if (name !== forgotten) yield* each;
       },
     });
-    return runSimTest('a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'));
+    return runSimTest(loader, 'a', { seeds: 1 }, mine, join(project({}), 'a.test.ts'));
   };
   await tried('');
   for (const name of ['lock', 'fill', 'close'])

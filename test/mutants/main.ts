@@ -14,7 +14,7 @@ import { CommanderError } from 'commander';
 import { integer } from '../../cli/shared/flags.ts';
 import { CliCommand, print } from '../../cli/shared/command.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { setActiveTimeout } from '../../sim/api/worker_pool.ts';
+import { setActiveTimeout } from '../../sim/pool/worker_pool.ts';
 import { buildProgram, byHand, draw, type Mutant, mutatedDirectories, withSwitches } from './mutants.ts';
 import type { MutantRunResult, Run } from './runner.ts';
 

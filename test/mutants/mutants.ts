@@ -9,7 +9,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { compareStrings } from '../../core/base/bytes.ts';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
 export const root = fileURLToPath(packageRoot);

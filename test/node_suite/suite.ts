@@ -19,7 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import type * as Library from '../../sim/api/library.ts';
 
 // The bundle loads three times faster than the compiled modules, and `--separate` loads it once per test.

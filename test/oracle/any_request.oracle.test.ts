@@ -1,5 +1,5 @@
 /**
- * Sends random valid and hostile requests (sim/services/etcd/any_request.ts). detcd must respond as a real
+ * Sends random valid and hostile requests (sim/services/etcd/workload/any_request.ts). detcd must respond as a real
  * etcd 3.4 does. In a mixed cluster, all members must apply committed requests identically.
  *
  * HashKV covers every revision since the last compaction, so it is compared only periodically. On a mismatch,
@@ -21,7 +21,7 @@ import {
 import { decodeMessage, decodeRequest, decodeResponse, encodeRequest } from '../../core/api/wire.ts';
 import { type ByteString, fromText as text } from '../../core/base/bytes.ts';
 import { isBlockedByNoSpace, growthBytes } from '../../core/server/apply.ts';
-import { anyRequest, type AnyRequestOptions } from '../../sim/services/etcd/any_request.ts';
+import { anyRequest, type AnyRequestOptions } from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { frameOf, Frames, openCall } from '../differential/grpc.ts';
 import { GrpcSession } from '../etcd_grpc.ts';

@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { readRunFile, traceAt } from '../../sim/api/run_files.ts';
+import { readRunFile, traceAt } from '../../sim/files/run_files.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 import { missingLines } from './expected_output.ts';

@@ -2,9 +2,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { callback } from '../../sim/runtimes/callback/callback.ts';
 import { etcd } from '../../sim/api/library.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';

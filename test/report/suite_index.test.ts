@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { recordOutcome, type TestOutcome } from '../../sim/api/suite_index.ts';
+import { recordOutcome, type TestOutcome } from '../../sim/report/suite_index.ts';
 import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 import { itLong } from '../runs.ts';
@@ -57,7 +57,7 @@ it('replaces an outcome, and drops those of a changed or deleted test file', () 
 });
 
 itLong('loses no outcome when processes write at the same time', async () => {
-  const module = pathToFileURL(join(root, 'dist/sim/api/suite_index.js')).href;
+  const module = pathToFileURL(join(root, 'dist/sim/report/suite_index.js')).href;
   const folder = project({
     'write.mjs': `import { recordOutcome } from '${module}';
 for (let occurrence = 0; occurrence < 20; occurrence++)

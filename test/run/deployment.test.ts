@@ -1,13 +1,13 @@
 /** SIGTERM, several processes on one machine, and upgrades, with a runtime that is neither Node nor callback. */
 import { describe, expect, it } from 'vitest';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
-import { processes, versions, type VersionsOptions } from '../../sim/run/deployment.ts';
-import type { Process, ProcessHost } from '../../sim/run/process.ts';
-import type { SpawnOptions } from '../../sim/run/process_machine.ts';
+import { processes, versions, type VersionsOptions } from '../../sim/run/scenario/deployment.ts';
+import type { Process, ProcessHost } from '../../sim/run/machines/process.ts';
+import type { SpawnOptions } from '../../sim/run/machines/process_machine.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
-import type { Scenario } from '../../sim/run/scenario.ts';
-import type { Service } from '../../sim/run/service.ts';
+import type { Scenario } from '../../sim/run/scenario/scenario.ts';
+import type { Service } from '../../sim/run/scenario/service.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 

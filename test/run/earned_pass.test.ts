@@ -1,6 +1,6 @@
 /** A pass needs data in the checks, a success of each kind of operation, and faults. */
 import { describe, expect, it } from 'vitest';
-import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import {
   callback,
   type Client,
@@ -13,7 +13,7 @@ import {
   type Scenario,
   unique,
 } from '../../sim/api/library.ts';
-import { summarizePass } from '../../sim/api/pass_summary.ts';
+import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { resultOf, type SwarmResult, tally, unearnedReasons } from '../../sim/search/swarm.ts';
 import { chain } from './chain.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { expect, expectTypeOf, it, onTestFinished } from 'vitest';
 import { httpStub, replay, run, scenario, shrink, unique } from '../../sim/api/library.ts';
-import { readRunFile } from '../../sim/api/run_files.ts';
-import { DrawnInput } from '../../sim/run/input.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
+import { DrawnInput } from '../../sim/run/workload/input.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
 const draw = (arbitrary: fc.Arbitrary<unknown>, seed: number, path: readonly number[] = []): DrawnInput =>

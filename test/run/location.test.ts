@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { locate } from '../../sim/run/location.ts';
+import { locate } from '../../sim/run/world/location.ts';
 import { violationKey } from '../../sim/trace/violation.ts';
 
 const timer = '    at listOnTimeout (node:internal/timers:581:17)';

@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseLiteral } from '../../sim/trace/literals.ts';
-import { Logs } from '../../sim/run/logs.ts';
+import { Logs } from '../../sim/run/world/logs.ts';
 
 function logsOf(output: string): Logs {
   const logs = new Logs();

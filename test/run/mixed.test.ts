@@ -14,7 +14,7 @@ import {
   run,
   scenario,
 } from '../../sim/api/library.ts';
-import { readRunFile } from '../../sim/api/run_files.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
 

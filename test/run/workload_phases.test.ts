@@ -1,7 +1,7 @@
 /** `setup` and `finalReads` of script workloads. */
 import { describe, expect, it } from 'vitest';
 import { registerModel } from '../../sim/api/checkers.ts';
-import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { callback, type Client, etcd, run, scenario, shrink } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
 

@@ -12,7 +12,8 @@ import {
   tryCrashPoints,
   versions,
 } from '../../sim/api/library.ts';
-import { runSimTest } from '../../sim/api/sim_test.ts';
+import { runSimTest } from '../../sim/testing/running_test.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 
 const pathOf = (name: string): string =>
   fileURLToPath(new URL(`../faults/testdata/${name}`, import.meta.url));
@@ -106,6 +107,8 @@ it('refuses a search that it would not complete', () => {
 it('simTest searches each seed', async () => {
   const options = { seeds: 3, crashPoints: true };
   const testPath = fileURLToPath(import.meta.url);
-  expect(await runSimTest('safe', options, logging(false), testPath)).toContain('all 15 crash points');
-  await runSimTest('early', { ...options, finds: 'scenario/check' }, logging(true), testPath);
+  expect(await runSimTest(loader, 'safe', options, logging(false), testPath)).toContain(
+    'all 15 crash points',
+  );
+  await runSimTest(loader, 'early', { ...options, finds: 'scenario/check' }, logging(true), testPath);
 });

@@ -20,7 +20,7 @@ import {
   anyV2Request,
   entryOf,
   usualKinds,
-} from '../../sim/services/etcd/any_request.ts';
+} from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { runs } from '../runs.ts';
 import { LocalCluster } from './local_cluster.ts';

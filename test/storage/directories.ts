@@ -6,8 +6,8 @@ import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { keyRange, type KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import { inspectDirectory, readDirectory } from '../../cli/data_directory/import_directory.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
+import type { ImportedDirectory } from '../../sim/services/etcd/state/world.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import type { EtcdProcess } from '../etcd_process.ts';
 

@@ -6,7 +6,10 @@ import { importsOf, root, type Source, sources } from './sources.ts';
 const all = sources();
 const isUnder = (source: Source, ...prefixes: string[]): boolean =>
   prefixes.some((prefix) => source.path.startsWith(prefix));
+/** The directories between the services and the entry points, lowest layer first. */
+const library = ['watchdog', 'files', 'report', 'load', 'pool', 'testing'].map((name) => `sim/${name}/`);
 const nodeOnly = [
+  'core/host/',
   'core/serve/',
   'sim/runtimes/go/',
   'sim/runtimes/node/',
@@ -15,11 +18,14 @@ const nodeOnly = [
   'sim/services/etcd/upstream/',
   'sim/services/postgres/',
   'sim/services/redis/',
+  ...library,
   'sim/api/',
 ];
+/** The files in those directories that the viewer's worker runs as part of a simulation. */
+const alsoPure = ['sim/api/browser.ts', 'sim/load/scenario_schema.ts'];
 const isDeterministic = (source: Source): boolean =>
   isUnder(source, 'core/', 'sim/', 'scenarios/') &&
-  (isUnder(source, 'sim/api/pure/') || !isUnder(source, ...nodeOnly));
+  (alsoPure.includes(source.path) || !isUnder(source, ...nodeOnly));
 
 /** The layers of core, lowest first. A file may import from its own layer and from lower ones. */
 const coreLayers = [
@@ -30,6 +36,7 @@ const coreLayers = [
   ['core/api'],
   ['core/server'],
   ['core/client'],
+  ['core/host'],
   ['core/serve'],
 ];
 
@@ -44,11 +51,8 @@ const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search'
   (name) => `sim/${name}/`,
 );
 
-/**
- * The layers above core/, lowest first. sim/api/ is above scenarios/, because it can run built-in scenarios
- * by name.
- */
-const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/', 'fleet/'];
+/** The layers above core/, lowest first. */
+const layers = [...generic, 'sim/runtimes/', 'sim/services/', ...library, 'sim/api/', 'cli/', 'fleet/'];
 
 function hasPrefix(path: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => path.startsWith(prefix));
@@ -111,16 +115,48 @@ describe('layering', () => {
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
-  it('imports between sim, scenarios and cli point downward', () => {
+  it('imports between sim and cli point downward', () => {
     const layerOf = (path: string): number => layers.findIndex((layer) => path.startsWith(layer));
     const wrong = all
-      .filter((source) => isUnder(source, 'sim/', 'scenarios/', 'cli/'))
+      .filter((source) => isUnder(source, 'sim/', 'cli/'))
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');
+  });
+
+  it('every file of sim belongs to a layer', () => {
+    const lost = all.filter((source) => isUnder(source, 'sim/') && !hasPrefix(source.path, layers));
+    expect(lines(lost.map(({ path }) => path))).toBe('');
+  });
+
+  it("in sim, only the package's entry points import the scenarios", () => {
+    const importers = all.filter(
+      (source) =>
+        isUnder(source, 'sim/') && importsOf(source).some((target) => target.startsWith('scenarios/')),
+    );
+    expect(importers.map(({ path }) => path)).toEqual(['sim/api/library.ts', 'sim/api/pool_thread.ts']);
+  });
+
+  it('the scenarios import nothing above the services', () => {
+    const above = [...library, 'sim/api/', 'cli/', 'fleet/', 'viz/'];
+    const wrong = all.filter(
+      (source) =>
+        isUnder(source, 'scenarios/') && importsOf(source).some((target) => hasPrefix(target, above)),
+    );
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
+  });
+
+  it("in sim, only etcd's gateway imports the real server", () => {
+    const wrong = all.filter(
+      (source) =>
+        isUnder(source, 'sim/', 'scenarios/') &&
+        !isUnder(source, 'sim/services/etcd/gateway/') &&
+        importsOf(source).some((target) => target.startsWith('core/serve/')),
+    );
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
   it('the fleet imports detcd only through cli/internal.ts, and only packages that it depends on', () => {
@@ -172,20 +208,20 @@ describe('layering', () => {
 });
 
 describe('printing', () => {
-  it('goes through core/serve/host/printing.ts, which escapes control characters in untrusted text', () => {
+  it('goes through core/host/printing.ts, which escapes control characters in untrusted text', () => {
     const wrong = all.filter(
       ({ path, code }) =>
         /^(core|sim|scenarios|cli|fleet)\//.test(path) &&
-        path !== 'core/serve/host/printing.ts' &&
+        path !== 'core/host/printing.ts' &&
         /\bstd(?:out|err)\.write\(|\bconsole\.\w+\(/.test(code),
     );
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
-  it('and untrusted files are opened only by sim/api/opened_file.ts', () => {
+  it('and untrusted files are opened only by sim/files/opened_file.ts', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        /^(?:cli\/(?!ctl)|fleet\/|sim\/api\/)/.test(path) &&
+        /^(?:cli\/(?!ctl)|fleet\/|sim\/(?:api|files|report|load|pool|testing)\/)/.test(path) &&
         !readsOwnFiles.has(path) &&
         /\b(?:readFileSync|gunzipSync)\(/.test(code),
     );
@@ -199,11 +235,11 @@ describe('printing', () => {
  */
 const readsOwnFiles = new Set([
   'cli/commands/fleet.ts',
-  'sim/api/opened_file.ts',
-  'sim/api/run_files.ts',
-  'sim/api/scenario_file.ts',
-  'sim/api/regressions.ts',
-  'sim/api/user_code.ts',
+  'sim/files/opened_file.ts',
+  'sim/files/run_files.ts',
+  'sim/load/scenario_file.ts',
+  'sim/testing/regressions.ts',
+  'sim/load/user_code.ts',
 ]);
 
 describe('import cycles', () => {

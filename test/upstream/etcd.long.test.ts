@@ -1,7 +1,6 @@
 /** Builds releases of upstream etcd, and runs scenarios on them. The first run of a release takes minutes. */
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { scenarioNamed } from '../../sim/api/run_request.ts';
 import { etcd } from '../../sim/api/library.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
@@ -9,9 +8,10 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { hasGo } from '../runtimes/go/support.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 
 function runOf(name: string, seed: number, request: Partial<RunRequest> = {}): RunInfo {
-  return runScenario({ scenario: scenarioNamed(name), seed: String(seed), ...request }).info;
+  return runScenario({ scenario: loader.load(name), seed: String(seed), ...request }).info;
 }
 
 const violatedIn = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ id }) => id);
@@ -62,7 +62,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
         return true;
       },
     };
-    expect(violatedIn(runScenario({ scenario, seed: '1' }).info)).toEqual([]);
+    expect(
+      violatedIn(runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' }).info),
+    ).toEqual([]);
     expect(repairs).toBeGreaterThan(0);
   });
 

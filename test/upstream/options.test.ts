@@ -1,15 +1,15 @@
 /** What `etcd({ version })` and `--etcd` decide without running Go. */
 import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { reproduceCommand } from '../../sim/api/command_lines.ts';
-import { checkRunsOnUpstream, scenarioNamed } from '../../sim/api/run_request.ts';
+import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
+import { checkRunsOnUpstream, etcd, whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { sitesAtFile } from '../../sim/services/etcd/upstream/failpoints.ts';
 import { hasSetting, settingFlags } from '../../sim/services/etcd/upstream/flags.ts';
 import { findVersion } from '../../sim/services/etcd/upstream/versions.ts';
 import { project } from '../runtimes/node/project.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 
 it('finds a release, a minor version and a checkout', () => {
   const checkout = project({
@@ -60,13 +60,13 @@ it('refuses the scenarios and the injected bugs that need the built-in etcd', ()
     'v2-watches',
     'forged-messages',
   ]);
-  expect(() => checkRunsOnUpstream(scenarioNamed('redis-failover'))).toThrow(/not applicable/);
+  expect(() => checkRunsOnUpstream(loader.load('redis-failover'))).toThrow(/not applicable/);
   for (const [name, bugs] of [
     ['v2-keys', []],
     ['upstream-upgrade', []],
     ['calm-days', ['partial-txn']],
   ] as const)
-    expect(() => runScenario({ scenario: scenarioNamed(name), seed: '1', bugs, etcd: '3.6' })).toThrow(
+    expect(() => runScenario({ scenario: loader.load(name), seed: '1', bugs, etcd: '3.6' })).toThrow(
       /not applicable/,
     );
 });

@@ -1,6 +1,6 @@
 /** Lanes and labels for tests that have faults but no run. */
 import type { FaultAction } from '../../sim/faults/schedule.ts';
-import { layoutOf } from '../../sim/run/layout.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Lane } from '../../sim/base/lane.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { callback } from '../../sim/runtimes/callback/callback.ts';
 import { modelOf } from './page_model.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { callback } from '../../sim/runtimes/callback/callback.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';

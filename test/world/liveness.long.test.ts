@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { drawQuorum } from '../../sim/services/etcd/recovery.ts';
-import { explainNoProgress } from '../../sim/services/etcd/liveness.ts';
+import { drawQuorum } from '../../sim/services/etcd/cluster/recovery.ts';
+import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
-import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 
 const calm: EtcdScenario = {
   name: 'calm',

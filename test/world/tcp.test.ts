@@ -1,8 +1,8 @@
 /** The system calls of the world's TCP, without a runtime. docs/reference/network.md has the sources. */
 import { describe, expect, it } from 'vitest';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { tcpOf } from '../../sim/run/tcp_bridge.ts';
-import { World } from '../../sim/run/world.ts';
+import { tcpOf } from '../../sim/run/world/tcp_bridge.ts';
+import { World } from '../../sim/run/world/world.ts';
 import { Dns } from '../../sim/world/dns.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import { TcpSockets } from '../../sim/world/tcp.ts';

@@ -111,7 +111,7 @@ export async function writeReference(pages, entries) {
 /**
  * Returns the name and declaration file of each etcd client recipe (a lock, an election and so on) that an
  * entry point exports. Those exports are wrappers that are declared only as `typeof original` (see
- * sim/services/etcd/recipes.ts). The reference therefore documents the originals, whose declarations have the
+ * sim/services/etcd/workload/recipes.ts). The reference therefore documents the originals, whose declarations have the
  * full signatures.
  */
 function recipesOf(types) {

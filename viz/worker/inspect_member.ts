@@ -8,7 +8,7 @@ import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import type { Watcher, WatchStream } from '../../core/store/watch/watch_stream.ts';
 import type { WatchableStore } from '../../core/store/watch/watchable_store.ts';
 import type { Run } from '../../sim/run/run.ts';
-import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
 import { prefixHash } from '../model/trace.ts';

@@ -5,7 +5,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
-import { ViewRecorder } from '../../sim/run/view_recorder.ts';
+import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
 import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';

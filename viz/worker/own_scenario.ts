@@ -5,9 +5,9 @@
  */
 import * as workloads from '../../scenarios/api.ts';
 import * as checkers from '../../sim/api/checkers.ts';
-import * as library from '../../sim/api/pure/index.ts';
-import { withDefaults } from '../../sim/api/pure/scenario.ts';
-import type { CompleteScenario, Scenario } from '../../sim/run/scenario.ts';
+import * as library from '../../sim/api/browser.ts';
+import { withDefaults } from '../../sim/load/scenario_schema.ts';
+import type { CompleteScenario, Scenario } from '../../sim/run/scenario/scenario.ts';
 
 interface OwnModule {
   readonly name: string;

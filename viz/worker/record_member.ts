@@ -20,9 +20,9 @@ import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import { msg } from '../../sim/base/message.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
-import type { MemberProbe, MemberProcess } from '../../sim/services/etcd/process.ts';
+import type { MemberProbe, MemberProcess } from '../../sim/services/etcd/builtin/member/process.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
-import type { RequestEnvelope } from '../../sim/services/etcd/transport.ts';
+import type { RequestEnvelope } from '../../sim/services/etcd/builtin/member/transport.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type {
   CrashPoint,

@@ -6,14 +6,14 @@ import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import type { BugScript } from '../../scenarios/bugs/injected_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
 import { allScenarios, findScenario } from '../../scenarios/catalogue.ts';
-import { describeSearchResult, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
-import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
+import { describeSearchResult, gallery, galleryTotals } from '../../scenarios/bugs/gallery.ts';
+import { checkKnobs } from '../../sim/services/etcd/state/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import { explainRun } from '../../sim/explain/explain.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
-import { ViewRecorder } from '../../sim/run/view_recorder.ts';
+import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
-import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { isEtcdService } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -27,7 +27,7 @@ import type {
 } from '../model/worker_protocol.ts';
 import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { layoutOf } from '../../sim/run/layout.ts';
+import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { loadOwnScenarios } from './own_scenario.ts';
 
 /** A user-facing error about invalid input from a URL or a form. */

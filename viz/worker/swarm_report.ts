@@ -1,6 +1,6 @@
 /** Aggregates swarm results in the same way as `detcd report`. The files may be shards of one swarm. */
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { collect, reportJson } from '../../sim/api/swarm_report.ts';
+import { collect, reportJson } from '../../sim/report/swarm_report.ts';
 import { parseResults, type ResultsFile } from '../../sim/search/swarm_results.ts';
 import type { FailureRow, SwarmReport, SwarmRequest } from '../model/worker_protocol.ts';
 
@@ -23,7 +23,7 @@ export function swarmReport({ files }: SwarmRequest): SwarmReport {
         ...failure,
         runs: failure.runs.map(({ scenario, seed, reproduce: again }, of) => {
           const { members = 0, clients = 0, durationMs = 0, bugs = [] } = results[of] ?? {};
-          const known = findScenario(scenario) !== undefined;
+          const known = findScenario(scenario) !== undefined && !Object.hasOwn(collected.sources, scenario);
           return { scenario, seed, members, clients, durationMs, bugs, again, known };
         }),
       };

@@ -33,7 +33,7 @@ import { keepAlivesWaitingMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import type { Member } from '../../server/member.ts';
 import { errorOfReason, reasonOf, RequestFailure } from '../config/errors.ts';
-import { packageRoot } from '../config/package_root.ts';
+import { packageRoot } from '../../host/package_root.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import type { CertificateNames } from '../security/tokens.ts';
 import { type Call, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';

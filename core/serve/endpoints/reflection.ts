@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
 import { PROTO_LOADER_OPTS } from '@grpc/reflection/build/src/implementations/common/constants.js';
 import { ReflectionV1Implementation } from '@grpc/reflection/build/src/implementations/reflection-v1.js';
-import { packageRoot } from '../config/package_root.ts';
+import { packageRoot } from '../../host/package_root.ts';
 
 const protocolFile = new URL('dist/program/reflection.proto', packageRoot);
 

@@ -22,7 +22,7 @@ import { readLog } from '../../storage/wal/replay.ts';
 import { etcdVersion } from '../../version.ts';
 import { readLogOwner } from '../config/member_config.ts';
 import type { ServeConfig } from '../config/serve_config.ts';
-import { shellQuote } from './printing.ts';
+import { shellQuote } from '../../host/printing.ts';
 
 /** Patterns that classify the reason a member failed. */
 const removed = /permanently removed/;

@@ -19,7 +19,7 @@ import { assertDefined } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
 import type { PasswordHasher } from '../../store/auth/tokens.ts';
 import { RequestFailure } from '../config/errors.ts';
-import { startThread } from '../config/package_root.ts';
+import { startThread } from '../../host/threads.ts';
 import { asMember } from './fault_isolation.ts';
 import {
   doHashTask,

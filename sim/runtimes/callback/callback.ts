@@ -6,21 +6,21 @@
  * program's memory, its timers and its unfinished syncs. A program must get time, randomness and files from
  * its `Machine` only.
  *
- * If the scenario has a file, each boot takes the program from a new instance of its modules (run/reload.ts).
+ * If the scenario has a file, each boot takes the program from a new instance of its modules (run/scenario/origin.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
 import { checkInput, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
 import { nearName } from '../../base/near_name.ts';
-import { ProgramError } from '../../run/datagrams.ts';
+import { ProgramError } from '../../run/machines/datagrams.ts';
 import {
   discardPromise,
   type NodeStatus,
   type Process,
   type ProcessHost,
   type Runtime,
-} from '../../run/process.ts';
-import type { AnyService, Service } from '../../run/service.ts';
+} from '../../run/machines/process.ts';
+import type { AnyService, Service } from '../../run/scenario/service.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { type Files, filesOf } from './files.ts';

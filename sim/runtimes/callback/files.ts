@@ -1,8 +1,8 @@
 /** The whole-file API that callback programs have on their machine's disk. */
 import { fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
 import { describeValue } from '../../base/input.ts';
-import { ProgramError } from '../../run/datagrams.ts';
-import type { ProcessHost } from '../../run/process.ts';
+import { ProgramError } from '../../run/machines/datagrams.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 
 type Callback = (error: string | null) => void;
 

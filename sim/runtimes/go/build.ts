@@ -25,7 +25,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../../base/input.ts';
-import { withoutWatchdog } from '../../run/process.ts';
+import { withoutWatchdog } from '../../run/machines/process.ts';
 import { cacheFolder, contentHash } from '../node/disk_cache.ts';
 import { withLock } from './lock.ts';
 import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';

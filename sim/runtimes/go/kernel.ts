@@ -1,5 +1,5 @@
 /** What the system calls of one Go process share: its descriptors, and the way to block a goroutine. */
-import type { ProcessHost } from '../../run/process.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Memory } from './wasm.ts';
 
 /** WASI's file types. */

@@ -11,7 +11,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 import { UsageError } from '../../base/input.ts';
 import { supportedRelease, type Toolchain } from './toolchain.ts';
 

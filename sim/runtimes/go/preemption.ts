@@ -1,6 +1,6 @@
 /** The script that injects `preempt` faults by default. It runs alongside the scenario's nemesis. */
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { World } from '../../run/world.ts';
+import type { World } from '../../run/world/world.ts';
 import type { Script } from '../../world/script.ts';
 
 /**

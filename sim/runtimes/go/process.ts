@@ -4,8 +4,8 @@
  * call throws ProcessEnded through the module, and the instance is dropped.
  */
 import { msg } from '../../base/message.ts';
-import { fullySimulated, type Process, type ProcessHost } from '../../run/process.ts';
-import type { ConnectionAttempt } from '../../run/supervision.ts';
+import { fullySimulated, type Process, type ProcessHost } from '../../run/machines/process.ts';
+import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import type { GoBuild } from './build.ts';
 import { catchingFileErrors, fileCalls } from './files.ts';

@@ -8,9 +8,9 @@ import {
   type Process,
   type ProcessHost,
   type Runtime,
-} from '../../run/process.ts';
-import type { ConnectionAttempt } from '../../run/supervision.ts';
-import type { World } from '../../run/world.ts';
+} from '../../run/machines/process.ts';
+import type { ConnectionAttempt } from '../supervision.ts';
+import type { World } from '../../run/world/world.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
 import { GoProcess } from './process.ts';

@@ -10,7 +10,7 @@
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
-import type { ProcessHost } from '../../run/process.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 import { Kind } from '../../trace/kinds.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';

@@ -7,7 +7,7 @@
  * covers only the start of the mapping.
  */
 import { msg } from '../../base/message.ts';
-import { fullySimulated, type ProcessHost } from '../../run/process.ts';
+import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
 import type { Kernel } from './kernel.ts';
 
 /** The most bytes of a file that one mapping shows. */

@@ -2,7 +2,7 @@
  * The network calls of a Go process (see overlay/net.go): TCP and Unix stream sockets, and lookups of addresses.
  * Sockets never block. Go's poller waits for them.
  */
-import type { ConnectionAttempt } from '../../run/supervision.ts';
+import type { ConnectionAttempt } from '../supervision.ts';
 import { addressOf, isFormerAddress } from '../../world/dns.ts';
 import { ipOf, isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts';
 import type { TcpListener } from '../../world/tcp.ts';

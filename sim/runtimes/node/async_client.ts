@@ -1,6 +1,6 @@
 /** The API that an async workload gets. worker/workload_client.ts implements it. */
-import type { Client, RequestOptions, RequestResult } from '../../run/clients.ts';
-import type { refused } from '../../run/process.ts';
+import type { Client, RequestOptions, RequestResult } from '../../run/workload/clients.ts';
+import type { refused } from '../../run/machines/process.ts';
 
 /** The global `AbortSignal`. It is looked up, so that detcd's types also compile without Node's or the DOM's. */
 export type OperationSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }

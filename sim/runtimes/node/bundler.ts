@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { execPath, versions } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { getTsconfig } from 'get-tsconfig';
-import { packageRoot } from '../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 import { cachedOnDisk, contentHash } from './disk_cache.ts';
 
 /** What to bundle, and where the result will run. */

@@ -10,7 +10,7 @@
  * The nearest stack with a frame of the user's own code wins. Stacks are formatted only when they are needed.
  */
 import { createHook, executionAsyncResource } from 'node:async_hooks';
-import { userFrames } from '../../run/location.ts';
+import { userFrames } from '../../run/world/location.ts';
 import type { NamedCall } from './protocol.ts';
 
 interface Origin {

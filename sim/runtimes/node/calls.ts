@@ -14,7 +14,7 @@ import type { Socket } from 'node:net';
 import type { statusNames } from '../../trace/kinds.ts';
 import { requireInternal } from './internals.ts';
 import { type Callback, current, currentOrNone, replace } from './process.ts';
-import type { CallFacts, HeaderList } from '../../run/recorder.ts';
+import type { CallFacts, HeaderList } from '../../run/world/recorder.ts';
 
 /**
  * Describes a gRPC call for the timeline: its response if one is given, and otherwise its request. Returns

@@ -1,5 +1,5 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
-import { UdpSocket } from '../../run/udp.ts';
+import { UdpSocket } from '../../run/machines/udp.ts';
 import type { Lookup } from '../../world/dns.ts';
 import type { BindOptions, SocketAddress } from '../../world/ports.ts';
 import type { TcpListener } from '../../world/tcp.ts';

@@ -20,7 +20,7 @@ import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
-import { locate } from '../../run/location.ts';
+import { locate } from '../../run/world/location.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { RandomStream } from '../../world/random.ts';
 import {

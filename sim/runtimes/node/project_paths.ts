@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { setFileNaming } from '../../run/location.ts';
+import { setFileNaming } from '../../run/world/location.ts';
 import type { SourceFile } from '../../trace/violation.ts';
 import { packageOf } from './files.ts';
 

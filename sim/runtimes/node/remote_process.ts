@@ -3,7 +3,7 @@
  * executes the process's system calls (see protocol.ts).
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { ProcessHost } from '../../run/process.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 import {
   type CallbackId,
   type ChildSetup,

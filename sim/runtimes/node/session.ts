@@ -8,11 +8,11 @@
  */
 import { Session as InspectorSession } from 'node:inspector';
 import { MessageChannel, type Worker } from 'node:worker_threads';
-import { startThread } from '../../../core/serve/config/package_root.ts';
-import { printError } from '../../../core/serve/host/printing.ts';
+import { startThread } from '../../../core/host/threads.ts';
+import { printError } from '../../../core/host/printing.ts';
 import { UsageError } from '../../base/input.ts';
-import { withoutWatchdog } from '../../run/process.ts';
-import type { World } from '../../run/world.ts';
+import { withoutWatchdog } from '../../run/machines/process.ts';
+import type { World } from '../../run/world/world.ts';
 import { Channel } from './channel.ts';
 import type { ProgramFiles, WorkerCalls, WorldCalls } from './protocol.ts';
 

@@ -5,8 +5,8 @@
  * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process to open
  * a database truncates the index and rebuilds it.
  */
-import type { ProcessHost } from '../../run/process.ts';
-import { type PendingStatement, SqlSession } from '../../run/sql.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import { type PendingStatement, SqlSession } from '../../run/machines/sql.ts';
 import type { SqlResult } from '../../trace/sql.ts';
 
 /** By machine, inode number and offset. */

@@ -1,9 +1,9 @@
 /** Starts and stops a user's Node program, and reports its failures. */
 import { constants } from 'node:os';
-import { formatUserFrames, locate } from '../../run/location.ts';
-import { noFailure, type Process, type ProcessHost, type Runtime } from '../../run/process.ts';
-import type { ServiceContext } from '../../run/service.ts';
-import { reportErrorExit, Supervision } from '../../run/supervision.ts';
+import { formatUserFrames, locate } from '../../run/world/location.ts';
+import { noFailure, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
+import type { ServiceContext } from '../../run/scenario/service.ts';
+import { reportErrorExit, Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { Task } from './tasks.ts';
 import type { Executable } from './protocol.ts';

@@ -2,7 +2,7 @@
  * The system calls of a Node process. They run in the simulation's thread, on the process's `ProcessHost`.
  */
 import type { LogLevel } from '../../../core/ports.ts';
-import { fullySimulated, type ProcessHost } from '../../run/process.ts';
+import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLocation } from '../../trace/violation.ts';
@@ -11,7 +11,7 @@ import type { SocketAddress } from '../../world/ports.ts';
 import { Mounts } from './files.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
-import type { CallFacts, RecordedCall } from '../../run/recorder.ts';
+import type { CallFacts, RecordedCall } from '../../run/world/recorder.ts';
 import { networkCalls } from './network_calls.ts';
 import { sqliteCalls } from './sqlite_calls.ts';
 

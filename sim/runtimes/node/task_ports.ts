@@ -3,7 +3,7 @@
  * end of a pipe, of a `MessageChannel` or of a `BroadcastChannel`. Messages arrive once and in order, each in
  * a turn of its own, and the end of the channel arrives after them. Queues have no limit.
  */
-import type { ProcessHost } from '../../run/process.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 import type { RandomStream } from '../../world/random.ts';
 
 /** Bytes or a cloned value, and the ids of the ports that travel with it. */

@@ -12,7 +12,7 @@
  * That is how pino flushes its transports when a process exits.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
-import { ProcessHost } from '../../run/process.ts';
+import { ProcessHost } from '../../run/machines/process.ts';
 import type { Port } from './task_ports.ts';
 
 /** The word that a thread waits on. */

@@ -5,9 +5,9 @@
 import { constants } from 'node:os';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { LogLevel } from '../../../core/ports.ts';
-import { ChildProcess } from '../../run/child_process.ts';
-import type { VirtualMachine } from '../../run/machine.ts';
-import type { ProcessHost } from '../../run/process.ts';
+import { ChildProcess } from '../../run/machines/child_process.ts';
+import type { VirtualMachine } from '../../run/machines/machine.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
 import type { CallbackId, ChildSetup, Executable } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
 import { latencyNsMax, type Port, type PortMessage, PortTable } from './task_ports.ts';

@@ -5,9 +5,14 @@
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
-import type { PendingOperation, RequestOptions, RequestResult, WorkloadPhase } from '../../run/clients.ts';
-import { fullySimulated, type ProcessHost } from '../../run/process.ts';
-import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload_program.ts';
+import type {
+  PendingOperation,
+  RequestOptions,
+  RequestResult,
+  WorkloadPhase,
+} from '../../run/workload/clients.ts';
+import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
+import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload/workload_program.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import { findProgram, type NodeOptions } from './node.ts';
 import type { CallbackId } from './protocol.ts';

@@ -7,7 +7,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import thread from 'node:process';
-import { resolveOptional } from '../../../core/serve/config/package_root.ts';
+import { resolveOptional } from '../../../core/host/package_root.ts';
 import { version } from '../../../core/version.ts';
 import { UsageError } from '../../base/input.ts';
 

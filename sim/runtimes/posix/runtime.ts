@@ -1,6 +1,6 @@
 /** Connects the kernel to a machine's supervisor: each boot mounts an engine and starts one command. */
 import { UsageError } from '../../base/input.ts';
-import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/process.ts';
+import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/machines/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { Signal, type SignalName, SystemError } from './kernel/abi.ts';
 import { clockCalls } from './calls/clocks.ts';

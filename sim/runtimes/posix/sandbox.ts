@@ -5,10 +5,10 @@
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
-import type { VirtualMachine } from '../../run/machine.ts';
-import { ProcessHost, withoutWatchdog } from '../../run/process.ts';
-import { ProcessMachine } from '../../run/process_machine.ts';
-import { World } from '../../run/world.ts';
+import type { VirtualMachine } from '../../run/machines/machine.ts';
+import { ProcessHost, withoutWatchdog } from '../../run/machines/process.ts';
+import { ProcessMachine } from '../../run/machines/process_machine.ts';
+import { World } from '../../run/world/world.ts';
 import type { FileSystem } from '../../world/disk/filesystem.ts';
 import { addressOf, Dns } from '../../world/dns.ts';
 import { defaultLinks } from '../../world/network.ts';

@@ -10,21 +10,21 @@ import { memberLimits, membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Run } from '../../run/run.ts';
-import type { CompleteScenario } from '../../run/scenario.ts';
-import type { Service, ServiceContext } from '../../run/service.ts';
-import { World } from '../../run/world.ts';
+import type { CompleteScenario } from '../../run/scenario/scenario.ts';
+import type { Service, ServiceContext } from '../../run/scenario/service.ts';
+import { World } from '../../run/world/world.ts';
 import type { Knobs } from '../../trace/run_info.ts';
 import { RandomStream } from '../../world/random.ts';
-import { clientRules } from './client_rules.ts';
-import { Cluster } from './cluster.ts';
+import { clientRules } from './workload/client_rules.ts';
+import { Cluster } from './builtin/cluster.ts';
 import { etcdFaults } from './faults/index.ts';
-import { awaitConvergence } from './convergence.ts';
-import { createInstance, type EtcdInstance, type EtcdState } from './instance.ts';
-import { checkKnobs, drawKnobs, knobsSchema } from './knobs.ts';
-import { explainNoProgress, LivenessChecker } from './liveness.ts';
-import type { EtcdVerbs } from './nemesis.ts';
-import type { MemberSettings, WorkloadClient } from './scenario.ts';
-import type { ImportedDirectory, WorldOptions } from './world.ts';
+import { awaitConvergence } from './builtin/convergence.ts';
+import { createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
+import { checkKnobs, drawKnobs, knobsSchema } from './state/knobs.ts';
+import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
+import type { EtcdVerbs } from './cluster/nemesis.ts';
+import type { MemberSettings, WorkloadClient } from './workload/scenario.ts';
+import type { ImportedDirectory, WorldOptions } from './state/world.ts';
 
 export type { EtcdInstance, EtcdState };
 
@@ -69,7 +69,7 @@ export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerb
   /** The options that were passed to `etcd`. */
   readonly options: EtcdOptions;
   /** @internal */
-  create(context: ServiceContext): EtcdInstance;
+  create(context: EtcdContext): EtcdInstance;
 }
 
 /** A scenario whose only service is etcd, like the built-in scenarios. */
@@ -157,7 +157,14 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     bugs: bugIds,
     clientRules,
     create(context) {
-      const { world, worldSeed, injector, parameters, providesClients } = context;
+      const {
+        world,
+        worldSeed,
+        injector,
+        parameters,
+        providesClients,
+        createUpstream = withoutUpstream,
+      } = context;
       if (!(world instanceof World))
         throw new UsageError(
           'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
@@ -190,13 +197,23 @@ export type UpstreamFactory = (
   world: WorldOptions,
 ) => EtcdInstance;
 
-let createUpstream: UpstreamFactory = () => {
+/**
+ * The context of an etcd service. Only `withUpstream` supplies the factory, which keeps the Go runtime out of the
+ * viewer.
+ */
+export type EtcdContext = ServiceContext & { readonly createUpstream?: UpstreamFactory };
+
+const withoutUpstream: UpstreamFactory = () => {
   throw new UsageError('upstream etcd runs only in Node, with Go installed: use the `detcd` command.');
 };
 
-/** Makes upstream etcd available. Only code for Node calls it, which keeps the Go runtime out of the viewer. */
-export function setUpstreamFactory(factory: UpstreamFactory): void {
-  createUpstream = factory;
+/** Throws UsageError, with the reason, if the scenario cannot run on upstream etcd. */
+export function checkRunsOnUpstream(scenario: CompleteScenario): void {
+  const reason = whyNotOnUpstream(scenario);
+  if (reason !== null)
+    throw new UsageError(
+      `${scenario.name} is not applicable to upstream etcd: ${reason}. Run it without --etcd, or choose another from \`detcd list --etcd 3.6\`.`,
+    );
 }
 
 /** Returns why `--etcd` does not apply to a scenario, or null if it does. */

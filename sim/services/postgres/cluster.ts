@@ -13,11 +13,11 @@
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, verbatim } from '../../base/message.ts';
-import { type ProcessHost, tapConnections } from '../../run/process.ts';
-import type { SpawnedProcess } from '../../run/process_machine.ts';
-import type { ServiceContext } from '../../run/service.ts';
-import { SqlSession } from '../../run/sql.ts';
-import type { World } from '../../run/world.ts';
+import { type ProcessHost, tapConnections } from '../../run/machines/process.ts';
+import type { SpawnedProcess } from '../../run/machines/process_machine.ts';
+import type { ServiceContext } from '../../run/scenario/service.ts';
+import { SqlSession } from '../../run/machines/sql.ts';
+import type { World } from '../../run/world/world.ts';
 import {
   type Command,
   FileImage,

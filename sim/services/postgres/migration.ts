@@ -11,7 +11,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { openRun, type Run } from '../../run/run.ts';
-import type { AnyService, Service } from '../../run/service.ts';
+import type { AnyService, Service } from '../../run/scenario/service.ts';
 import { contentHash } from '../../runtimes/node/disk_cache.ts';
 import { realPathsUsedOn } from '../../runtimes/node/files.ts';
 import { retireWorker } from '../../runtimes/node/session.ts';

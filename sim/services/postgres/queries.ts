@@ -7,7 +7,7 @@
  */
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';
-import { withoutWatchdog } from '../../run/process.ts';
+import { withoutWatchdog } from '../../run/machines/process.ts';
 import { BlockingConnection, captureImage, FileImage } from '../../runtimes/posix/posix.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { epochNs } from '../../world/time.ts';

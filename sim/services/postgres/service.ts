@@ -9,7 +9,7 @@
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
-import type { Service } from '../../run/service.ts';
+import type { Service } from '../../run/scenario/service.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { Cluster } from './cluster.ts';
 import { lagMsMax, type PostgresVerbs, replicationFaults, replicationVerbs } from './faults.ts';

@@ -10,7 +10,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { UsageError } from '../../base/input.ts';
-import type { AnyService } from '../../run/service.ts';
+import type { AnyService } from '../../run/scenario/service.ts';
 import { cachedImage, type FileImage, loadEngine, Sandbox } from '../../runtimes/posix/posix.ts';
 import { type Client, StatementError } from './client.ts';
 import { migrate, type PreparedImage } from './migration.ts';

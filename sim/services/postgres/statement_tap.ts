@@ -12,7 +12,7 @@
  * CommandComplete. After an error, the server skips the rest of the batch. Password messages are never decoded.
  * If the bytes violate the protocol, the tap stops.
  */
-import type { PendingStatement, SqlSession } from '../../run/sql.ts';
+import type { PendingStatement, SqlSession } from '../../run/machines/sql.ts';
 import { type ByteRange, type SqlError, sqlRowsMax } from '../../trace/sql.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import { type Column, type Message, MessageReader, protocolVersion, TypeOid } from './protocol.ts';

@@ -12,8 +12,8 @@ import {
   type RespFrame,
   RespPairing,
 } from '../../explain/resp.ts';
-import type { ProcessHost } from '../../run/process.ts';
-import type { RecordedCall } from '../../run/recorder.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import type { RecordedCall } from '../../run/world/recorder.ts';
 import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';

@@ -14,10 +14,10 @@
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, verbatim } from '../../base/message.ts';
-import { type ProcessHost, tapConnections } from '../../run/process.ts';
-import { ProcessMachine, type SpawnedProcess } from '../../run/process_machine.ts';
-import type { ServiceContext } from '../../run/service.ts';
-import type { World } from '../../run/world.ts';
+import { type ProcessHost, tapConnections } from '../../run/machines/process.ts';
+import { ProcessMachine, type SpawnedProcess } from '../../run/machines/process_machine.ts';
+import type { ServiceContext } from '../../run/scenario/service.ts';
+import type { World } from '../../run/world/world.ts';
 import { loadEngine, type PosixObserver, PosixRuntime } from '../../runtimes/posix/posix.ts';
 import type { Property } from '../../trace/violation.ts';
 import { addressOf } from '../../world/dns.ts';

@@ -6,7 +6,7 @@
  *     commands.ts      traces the commands of the programs under test
  *     queries.ts       sends the commands of a check
  */
-import type { Service } from '../../run/service.ts';
+import type { Service } from '../../run/scenario/service.ts';
 import { type RedisOptions, settingsOf } from './config.ts';
 import { Deployment } from './deployment.ts';
 import { type RedisState, stateOf } from './queries.ts';

@@ -5,7 +5,7 @@ import {
   checkParsedHistory,
   parseRecorded,
   recipeNames,
-} from '../../../sim/api/history_file.ts';
+} from '../../../sim/files/history_file.ts';
 
 interface Case {
   readonly head: Record<string, unknown> & { readonly recipe: string };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { onFastestClock } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { parseJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import * as leases from '../../../sim/services/etcd/checkers/leases.ts';
 import {
   checkLeases,

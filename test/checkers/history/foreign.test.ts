@@ -6,7 +6,7 @@ import {
   parseRobustnessOperations,
   parseRobustnessWatches,
 } from '../../../sim/services/etcd/checkers/history/robustness.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 
 const stepsMax = 100_000;
 

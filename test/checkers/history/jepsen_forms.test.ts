@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { visitEdn } from '../../../sim/checkers/history/edn.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { itLong } from '../../runs.ts';
 
 const check = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {

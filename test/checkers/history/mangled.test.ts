@@ -6,7 +6,7 @@ import {
   parseRobustnessOperations,
   parseRobustnessWatches,
 } from '../../../sim/services/etcd/checkers/history/robustness.ts';
-import { HistoryCheckError, checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { HistoryCheckError, checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';

@@ -8,7 +8,7 @@ import {
   type HistoryCheckOptions,
   checkParsedHistory,
   parseRecorded,
-} from '../../../sim/api/history_file.ts';
+} from '../../../sim/files/history_file.ts';
 
 type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { isolation, type JepsenHistory, modelsOf } from '../../../sim/checkers/history/jepsen.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { expectAgreement, type Sample } from '../objects/definition.ts';

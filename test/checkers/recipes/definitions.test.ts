@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import {
   checkPriorities,
   checkQueue,

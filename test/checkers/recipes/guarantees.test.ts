@@ -4,7 +4,7 @@
  */
 import { describe, it } from 'vitest';
 import type { TextInput, TextOperation } from '../../../sim/checkers/history/operation.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
 import { checkBarrier, checkGate } from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
 import { checkRegistrations } from '../../../sim/services/etcd/checkers/recipes/discovery.ts';

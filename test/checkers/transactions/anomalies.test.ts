@@ -6,7 +6,7 @@ import {
   type HistoryCheckOptions,
   checkParsedHistory,
   parseRecorded,
-} from '../../../sim/api/history_file.ts';
+} from '../../../sim/files/history_file.ts';
 import type {
   TransactionStep,
   Transaction,

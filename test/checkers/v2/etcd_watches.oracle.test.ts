@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/api/history_file.ts';
+import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { waitUntil } from '../../timeouts.ts';

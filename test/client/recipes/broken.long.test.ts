@@ -38,7 +38,7 @@ import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lo
 import { fifoQueue, queueWorkload } from '../../../scenarios/workloads/recipes_queue.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
-import type { Workload } from '../../../sim/services/etcd/scenario.ts';
+import type { Workload } from '../../../sim/services/etcd/workload/scenario.ts';
 import { isThorough } from '../../runs.ts';
 
 /** The duration of each run. It is shorter than the scenarios' default, to keep the tests fast. */

@@ -6,7 +6,7 @@ import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
-import type { WorkloadRecord } from '../../../sim/run/scenario.ts';
+import type { WorkloadRecord } from '../../../sim/run/scenario/scenario.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 
 /** A scenario without faults, in which each client records three entries. */

@@ -4,7 +4,7 @@ import { Barrier, DoubleBarrier } from '../../../core/client/recipes/barrier.ts'
 import { Election, LeaderObserver } from '../../../core/client/recipes/election.ts';
 import { FencedRegister, Mutex, ownedBy } from '../../../core/client/recipes/lock.ts';
 import { openSession } from '../../../core/client/recipes/session.ts';
-import type { WorkloadClient } from '../../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../../sim/world/script.ts';
 import { ok, together } from './support.ts';
 

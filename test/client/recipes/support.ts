@@ -1,7 +1,7 @@
 import type { RecipeResult } from '../../../core/client/recipes/attempt.ts';
 import { nsPerMs } from '../../../core/limits.ts';
-import type { Cluster } from '../../../sim/services/etcd/cluster.ts';
-import type { WorkloadClient } from '../../../sim/services/etcd/scenario.ts';
+import type { Cluster } from '../../../sim/services/etcd/builtin/cluster.ts';
+import type { WorkloadClient } from '../../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../../sim/world/script.ts';
 import { runMs, simulated } from '../simulated.ts';
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import {
   callback,
   type CallbackService,
@@ -9,7 +9,7 @@ import {
   refused,
   type Scenario,
   verbatim,
-} from '../../../sim/api/pure/index.ts';
+} from '../../../sim/api/browser.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';

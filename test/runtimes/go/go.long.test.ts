@@ -1,6 +1,6 @@
 /** Runs the experiments of testdata/probe on the world's clocks, disks and network. */
 import { describe, expect, it } from 'vitest';
-import { processes, versions } from '../../../sim/run/deployment.ts';
+import { processes, versions } from '../../../sim/run/scenario/deployment.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { hasGo, lineOf, probe, probeFolder, scenarioOf, simulated } from './support.ts';

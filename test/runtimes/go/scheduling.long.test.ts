@@ -1,7 +1,7 @@
 /** The order of goroutines, and the `preempt` fault from its injection to its report. */
 import { describe, expect, it } from 'vitest';
-import { explained } from '../../../sim/api/explained_run.ts';
-import { recordedRequest } from '../../../sim/api/run_request.ts';
+import { explained } from '../../../sim/report/explained_run.ts';
+import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { hasGo, lineOf, probe, scenarioOf, simulated } from './support.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { processes } from '../../../sim/run/deployment.ts';
+import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
 import { itLong, sample } from '../../runs.ts';

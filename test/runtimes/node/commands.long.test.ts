@@ -5,12 +5,13 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { WebSocket } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
-import { runSimTest } from '../../../sim/api/sim_test.ts';
+import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { binaryOf, engines } from '../../../tools/js_engines.mjs';
 import { detcdIn } from '../../cli/run_here.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
 
 const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
@@ -80,6 +81,7 @@ it('nondeterminism is reported with the call that caused it', async () => {
       console.log(privateKey.export({ type: 'sec1', format: 'der' }));`,
   });
   const run = runSimTest(
+    loader,
     'leak',
     { seeds: 1 },
     { machines: { a: node(join(folder, 'a.js')) } },

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
 import { expect, it } from 'vitest';
-import { differenceLines } from '../../../sim/api/run_files.ts';
+import { differenceLines } from '../../../sim/report/events_text.ts';
 import { simulated } from './project.ts';
 import { itLong } from '../../runs.ts';
 

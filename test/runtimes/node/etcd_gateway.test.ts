@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { RunRequest } from '../../../sim/run/run.ts';
-import type { Scenario } from '../../../sim/run/scenario.ts';
+import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { withGateway } from '../../../sim/services/etcd/gateway/gateway.ts';
 import { etcd, type EtcdState } from '../../../sim/services/etcd/service.ts';
 import { simulated } from './project.ts';

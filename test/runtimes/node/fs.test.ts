@@ -7,7 +7,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FaultFamily } from '../../../sim/faults/default_nemesis.ts';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
-import type { Scenario } from '../../../sim/run/scenario.ts';
+import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
 import type { DiskFaultSettings } from '../../../sim/world/disk/faults.ts';
 import { project, simulated } from './project.ts';

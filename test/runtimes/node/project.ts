@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
-import type { LogRecord } from '../../../sim/run/logs.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import type { LogRecord } from '../../../sim/run/world/logs.ts';
 import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
-import type { CompleteScenario, RunState, Scenario } from '../../../sim/run/scenario.ts';
+import type { CompleteScenario, RunState, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { installIn } from '../../search/swarm/my_scenario.ts';
 import { root } from '../../tidy/sources.ts';

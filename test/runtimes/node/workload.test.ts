@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { registerModel } from '../../../sim/api/checkers.ts';
 import { etcd, node, nodeWorkload, replay, run, type Scenario, shrink } from '../../../sim/api/library.ts';
-import type { ClientNote } from '../../../sim/run/logs.ts';
+import type { ClientNote } from '../../../sim/run/world/logs.ts';
 import { project } from './project.ts';
 import { itLong } from '../../runs.ts';
 

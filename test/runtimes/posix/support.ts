@@ -1,10 +1,10 @@
 /** Runs the programs of an engine as machines of a scenario. */
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
-import type { LogRecord } from '../../../sim/run/logs.ts';
+import type { LogRecord } from '../../../sim/run/world/logs.ts';
 import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
-import type { RunState } from '../../../sim/run/scenario.ts';
-import type { Service } from '../../../sim/run/service.ts';
+import type { RunState } from '../../../sim/run/scenario/scenario.ts';
+import type { Service } from '../../../sim/run/scenario/service.ts';
 import { type Engine, type PosixOptions, PosixRuntime } from '../../../sim/runtimes/posix/posix.ts';
 import type { Script } from '../../../sim/world/script.ts';
 

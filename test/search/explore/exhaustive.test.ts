@@ -1,8 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { type BugId, noBugs } from '../../../core/bugs.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
-import { ExploredNode } from '../../../sim/services/etcd/explored_node.ts';
-import { explore, type ExploreOptions, type World, Worlds } from '../../../sim/services/etcd/raft_search.ts';
+import { ExploredNode } from '../../../sim/services/etcd/explore/explored_node.ts';
+import {
+  explore,
+  type ExploreOptions,
+  type World,
+  Worlds,
+} from '../../../sim/services/etcd/explore/raft_search.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 
 const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import {
   callback,
   type Client,
@@ -12,7 +12,7 @@ import {
   scenario,
   unique,
 } from '../../../sim/api/library.ts';
-import { recordedRequest } from '../../../sim/api/run_request.ts';
+import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { project } from '../../runtimes/node/project.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { etcd, httpStub, type Scenario } from '../../../sim/api/library.ts';
 import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { caseOf } from '../../../sim/search/candidates.ts';

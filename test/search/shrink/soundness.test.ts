@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import {
   callback,
   type Client,
@@ -11,14 +11,15 @@ import {
   type Scenario,
   type Script,
 } from '../../../sim/api/library.ts';
-import { readRunFile } from '../../../sim/api/run_files.ts';
-import { recordedRequest } from '../../../sim/api/run_request.ts';
-import { runSimTest } from '../../../sim/api/sim_test.ts';
+import { readRunFile } from '../../../sim/files/run_files.ts';
+import { recordedRequest } from '../../../sim/load/recorded_run.ts';
+import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { type CandidateResult, tryCandidate } from '../../../sim/search/candidates.ts';
 import { shrink, ShrinkError, type ShrinkOptions } from '../../../sim/search/shrink.ts';
 import { project, scenarioOf } from '../../runtimes/node/project.ts';
 import { itLong } from '../../runs.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
 
 /** Works forever. With the bug, it stops once it finds the mark of an earlier start. */
 const worker = (hasBug: boolean) =>
@@ -161,6 +162,7 @@ it('rejects a run that is not deterministic', () => {
 
 it("simTest's message describes the run that it links to", async () => {
   const test = runSimTest(
+    loader,
     'works',
     { seeds: 1 },
     {

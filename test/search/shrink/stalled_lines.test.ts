@@ -1,9 +1,9 @@
 /** Narrowing a `preempt` fault with as many lines as a large program has. */
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
-import type { Runtime } from '../../../sim/run/process.ts';
-import type { Service } from '../../../sim/run/service.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import type { Runtime } from '../../../sim/run/machines/process.ts';
+import type { Service } from '../../../sim/run/scenario/service.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 
 const lines = Array.from({ length: 400 }, (_, i) => `server.go:${i + 1}`);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runOne } from '../../../sim/api/swarm_runs.ts';
+import { runOne } from '../../../sim/pool/swarm_runs.ts';
 import { canary, canaryInterval, canaryRunsMin, swarmRuns } from '../../../sim/search/swarm.ts';
 import { runs } from '../../runs.ts';
 

@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { isFailpointSite } from '../../../core/server/config.ts';
 import { catalogue, findScenario } from '../../../scenarios/catalogue.ts';
-import { runOne } from '../../../sim/api/swarm_runs.ts';
+import { runOne } from '../../../sim/pool/swarm_runs.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { runs } from '../../runs.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { setActiveTimeout } from '../../../sim/api/worker_pool.ts';
+import { setActiveTimeout } from '../../../sim/pool/worker_pool.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fromBytes, fromText } from '../../../core/base/bytes.ts';
-import { colourCode, printBytes, shellQuote, escapeForTerminal } from '../../../core/serve/host/printing.ts';
+import { colourCode, printBytes, shellQuote, escapeForTerminal } from '../../../core/host/printing.ts';
 
 describe('terminal output', () => {
   it('escapes control characters in untrusted text', () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 import { type Cluster, type ClusterMember, eventually, pause, type Program, withCluster } from './cluster.ts';
 import { RecordedLoad } from './recorded_load.ts';
 

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 import { etcdctl, guardOf, scratchDirectory } from '../../etcd_process.ts';
 import { freePort } from '../../free_port.ts';
 import { waitMsMax, waitUntil } from '../../timeouts.ts';

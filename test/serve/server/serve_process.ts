@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 import { guardOf } from '../../etcd_process.ts';
 import { waitMsMax } from '../../timeouts.ts';
 

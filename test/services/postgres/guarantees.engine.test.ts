@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { calls, checkIsolation, type TransactionStep, virtualTime } from '../../../sim/api/checkers.ts';
 import type { NemesisOptions } from '../../../sim/faults/default_nemesis.ts';
 import { runScenario } from '../../../sim/run/run.ts';
-import type { CompleteScenario, NemesisOf } from '../../../sim/run/scenario.ts';
+import type { CompleteScenario, NemesisOf } from '../../../sim/run/scenario/scenario.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import type { Script } from '../../../sim/world/script.ts';

@@ -7,13 +7,13 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { nsPerMs } from '../../../core/limits.ts';
-import type { ProcessHost } from '../../../sim/run/process.ts';
-import type { ProcessMachine } from '../../../sim/run/process_machine.ts';
+import type { ProcessHost } from '../../../sim/run/machines/process.ts';
+import type { ProcessMachine } from '../../../sim/run/machines/process_machine.ts';
 import { openRun } from '../../../sim/run/run.ts';
-import type { Service } from '../../../sim/run/service.ts';
+import type { Service } from '../../../sim/run/scenario/service.ts';
 import { postgresPort } from '../../../sim/services/postgres/protocol.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
-import type { World } from '../../../sim/run/world.ts';
+import type { World } from '../../../sim/run/world/world.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { complete } from './support.ts';
 

@@ -1,6 +1,6 @@
 /** The tap's decoding of the wire protocol, on scripted conversations. It needs no engine. */
 import { describe, expect, it } from 'vitest';
-import type { PendingStatement, SqlSession } from '../../../sim/run/sql.ts';
+import type { PendingStatement, SqlSession } from '../../../sim/run/machines/sql.ts';
 import { encode, protocolVersion, TypeOid, uint16 } from '../../../sim/services/postgres/protocol.ts';
 import { StatementTap } from '../../../sim/services/postgres/statement_tap.ts';
 import { formatSqlResult, type SqlResult } from '../../../sim/trace/sql.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import type { RunRequest } from '../../../sim/run/run.ts';
-import type { CompleteScenario, Machines, Scenario } from '../../../sim/run/scenario.ts';
+import type { CompleteScenario, Machines, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node, type NodeOptions, type NodeService } from '../../../sim/runtimes/node/node.ts';
 import { root } from '../../tidy/sources.ts';
 import { project } from '../../runtimes/node/project.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { none, processes, redis, type RedisOptions, type RedisState } from '../../../sim/api/library.ts';
 import { UsageError } from '../../../sim/base/input.ts';
 import { runScenario } from '../../../sim/run/run.ts';
-import type { RunState, Scenario } from '../../../sim/run/scenario.ts';
+import type { RunState, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { roleNames } from '../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';

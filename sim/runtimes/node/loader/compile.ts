@@ -11,7 +11,7 @@ import { compileFunction } from 'node:vm';
 import type * as Babel from '@babel/parser';
 import type * as Swc from '@swc/wasm';
 import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
-import { packageRoot } from '../../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../../core/host/package_root.ts';
 import { cachedOnDisk } from '../disk_cache.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';

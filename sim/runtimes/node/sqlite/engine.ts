@@ -8,7 +8,7 @@
  *     system_calls.ts                      the machine's files, locks and clock
  */
 import { readFileSync } from 'node:fs';
-import { packageRoot } from '../../../../core/serve/config/package_root.ts';
+import { packageRoot } from '../../../../core/host/package_root.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { Exit, type NodeProcess } from '../process.ts';
 import { Heap, type LinearMemory } from './heap.ts';

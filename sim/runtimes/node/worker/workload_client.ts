@@ -2,9 +2,9 @@
 import { basename } from 'node:path';
 import { inspect, types } from 'node:util';
 import { nearName } from '../../../base/near_name.ts';
-import type { RequestOptions, RequestResult, WorkloadPhase } from '../../../run/clients.ts';
-import { refused } from '../../../run/process.ts';
-import { copyData } from '../../../run/datagrams.ts';
+import type { RequestOptions, RequestResult, WorkloadPhase } from '../../../run/workload/clients.ts';
+import { refused } from '../../../run/machines/process.ts';
+import { copyData } from '../../../run/machines/datagrams.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
 import { startProgram } from '../loader/program.ts';

@@ -1,7 +1,7 @@
 /** The system calls on sockets, and name lookups. */
 import { posix } from 'node:path';
 import { nsPerSecond } from '../../../../core/limits.ts';
-import { tcpOf } from '../../../run/tcp_bridge.ts';
+import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import { addressOf } from '../../../world/dns.ts';
 import { ipOf, isLoopback, type SocketAddress } from '../../../world/ports.ts';
 import { Errno, hasFlag, OpenFlag, SystemError } from '../kernel/abi.ts';

@@ -13,7 +13,7 @@
  * As on Linux, signals are delivered and threads are preempted when a system call returns.
  */
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
-import { fullySimulated, noFailure } from '../../../run/process.ts';
+import { fullySimulated, noFailure } from '../../../run/machines/process.ts';
 import { FileError } from '../../../world/disk/inodes.ts';
 import { withLoopLimit } from '../../../world/open_call.ts';
 import { Errno, hasFlag, Signal, SystemError } from './abi.ts';

@@ -6,7 +6,7 @@
  * Files, TCP, names and clocks are the world's. The system calls in calls/ only translate.
  */
 import { posix } from 'node:path';
-import type { ProcessHost } from '../../../run/process.ts';
+import type { ProcessHost } from '../../../run/machines/process.ts';
 import { hasFlag, Signal, SystemError } from './abi.ts';
 import { LineOutput, type OpenFile, PipeBuffer, PipeEnd } from './descriptors.ts';
 import { type Mapping, type Memory, Region } from './memory.ts';

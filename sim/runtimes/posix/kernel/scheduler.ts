@@ -10,7 +10,7 @@
  *
  * That lets statements overlap, and lets a timer interrupt a thread that never waits.
  */
-import type { ProcessHost } from '../../../run/process.ts';
+import type { ProcessHost } from '../../../run/machines/process.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import { drawLatenessNs } from '../../../world/time.ts';
 import type { Blocking, Suspension, Thread } from './process.ts';

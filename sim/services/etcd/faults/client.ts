@@ -303,7 +303,7 @@ const hostile = etcdFault('hostile', {
   count: wholeNumber(1, hostileMax),
   asAdmin: z.boolean().optional(),
 })({
-  does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
+  does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/workload/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
   permits: (world, action) => !world.client(action.client).isGone,
   apply: (world, { client, first, count, asAdmin = false }, cause) =>
     world.client(client).sendHostile(first, count, asAdmin, cause),

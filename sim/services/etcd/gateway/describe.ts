@@ -10,7 +10,7 @@ import {
   rpcOf,
 } from '../../../../core/api/wire.ts';
 import { type ByteString, toText } from '../../../../core/base/bytes.ts';
-import type { CallDescription, MessageDescription } from '../../../run/service.ts';
+import type { CallDescription, MessageDescription } from '../../../run/scenario/service.ts';
 import { commandText, requestText, responseText } from '../checkers/history/call_format.ts';
 import {
   type EtcdRequest,

@@ -26,7 +26,7 @@ import type { GrpcDescriber } from '../../../runtimes/node/calls.ts';
 import type { NodeProcess } from '../../../runtimes/node/process.ts';
 import { commandText, responseText } from '../checkers/history/call_format.ts';
 import { type EtcdResponse, isCheckedRequest } from '../checkers/history/etcd_history.ts';
-import type { StreamFrame } from '../streams.ts';
+import type { StreamFrame } from '../builtin/member/streams.ts';
 import type { MemberCalls, V2ResultData, V2ErrorData } from './member_calls.ts';
 
 /** Starts the gateway's gRPC and HTTP endpoints on port 2379. */

@@ -5,11 +5,11 @@
  *     program --TCP--> endpoints.ts (worker thread) --> member_calls.ts (the world's thread) --> the member
  *                                                        +--> recorder.ts --> the cluster's history
  */
-import { ProcessHost } from '../../../run/process.ts';
+import { ProcessHost } from '../../../run/machines/process.ts';
 import { sessionOf } from '../../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../../runtimes/node/system_calls.ts';
-import type { Cluster } from '../cluster.ts';
-import type { MemberProcess } from '../process.ts';
+import type { Cluster } from '../builtin/cluster.ts';
+import type { MemberProcess } from '../builtin/member/process.ts';
 import { type EtcdInstance, type EtcdService, findCluster } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { GatewayRecorder } from './recorder.ts';

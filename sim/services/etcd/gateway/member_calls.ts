@@ -16,8 +16,8 @@ import { readV2, type V2Request } from '../../../../core/store/v2/request.ts';
 import type { V2Watcher } from '../../../../core/store/v2/watchers.ts';
 import type { CallbackId } from '../../../runtimes/node/protocol.ts';
 import type { RemoteProcess } from '../../../runtimes/node/remote_process.ts';
-import type { MemberProcess } from '../process.ts';
-import type { StreamFrame } from '../streams.ts';
+import type { MemberProcess } from '../builtin/member/process.ts';
+import type { StreamFrame } from '../builtin/member/streams.ts';
 import { type GatewayRecorder, WatchRecorder } from './recorder.ts';
 
 /** The calls that the gateway process can make on its member, in addition to the usual system calls. */

@@ -13,11 +13,11 @@ import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { Outcome } from '../../../../core/client/api.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
 import type { Violation } from '../../../trace/violation.ts';
-import type { RecordedCall, RecordedWatch } from '../call_history.ts';
+import type { RecordedCall, RecordedWatch } from '../clients/call_history.ts';
 import { isAboutAuth } from '../checkers/auth.ts';
 import { isCheckedRequest } from '../checkers/history/etcd_history.ts';
-import type { Cluster } from '../cluster.ts';
-import type { MemberProcess } from '../process.ts';
+import type { Cluster } from '../builtin/cluster.ts';
+import type { MemberProcess } from '../builtin/member/process.ts';
 
 /** Records the calls of all gateways of a cluster. */
 export class GatewayRecorder {

@@ -18,8 +18,8 @@ import {
   rpcOf,
 } from '../../../../core/api/wire.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
-import { tcpOf } from '../../../run/tcp_bridge.ts';
-import type { World } from '../../../run/world.ts';
+import { tcpOf } from '../../../run/world/tcp_bridge.ts';
+import type { World } from '../../../run/world/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive } from '../../../world/tcp_socket.ts';
 import type { CallTraffic } from './call_traffic.ts';

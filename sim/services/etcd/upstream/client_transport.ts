@@ -1,9 +1,9 @@
 /** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
-import { tcpOf } from '../../../run/tcp_bridge.ts';
-import type { ClientActor, ClientTransport } from '../client_actor.ts';
-import type { StreamFrame } from '../streams.ts';
-import type { RequestEnvelope } from '../transport.ts';
-import type { World } from '../world.ts';
+import { tcpOf } from '../../../run/world/tcp_bridge.ts';
+import type { ClientActor, ClientTransport } from '../clients/client_actor.ts';
+import type { StreamFrame } from '../builtin/member/streams.ts';
+import type { RequestEnvelope } from '../builtin/member/transport.ts';
+import type { World } from '../state/world.ts';
 import { CallTraffic } from './call_traffic.ts';
 import { Channel, type WatchCall } from './channel.ts';
 import type { Membership } from './membership.ts';

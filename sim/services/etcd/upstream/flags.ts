@@ -1,6 +1,6 @@
 /** Translates a scenario's settings and a run's knobs into the command line of an upstream member. */
 import type { Knobs } from '../../../trace/run_info.ts';
-import type { MemberSettings } from '../scenario.ts';
+import type { MemberSettings } from '../workload/scenario.ts';
 import { clientPort } from './channel.ts';
 import type { EtcdVersion } from './versions.ts';
 

@@ -16,9 +16,9 @@ import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import { firstKeyOf, inRange } from '../checkers/history/etcd_history.ts';
-import type { ClusterInspector } from '../instance.ts';
-import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../limits.ts';
-import { describeSilentWatch, receivedRevision } from '../recovery.ts';
+import type { ClusterInspector } from '../cluster/instance.ts';
+import { convergenceTimeoutMs, unguaranteedTimeoutMs } from '../state/limits.ts';
+import { describeSilentWatch, receivedRevision } from '../cluster/recovery.ts';
 import { needsCredentials, type UpstreamCluster } from './cluster.ts';
 import type { UpstreamMachine } from './machine.ts';
 

@@ -4,15 +4,15 @@
  */
 import { nsPerSecond } from '../../../../core/limits.ts';
 import { FailpointCrash } from '../../../../core/ports.ts';
-import type { ProcessHost } from '../../../run/process.ts';
-import { ProcessMachine } from '../../../run/process_machine.ts';
+import type { ProcessHost } from '../../../run/machines/process.ts';
+import { ProcessMachine } from '../../../run/machines/process_machine.ts';
 import type { GoCrash } from '../../../runtimes/go/output.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
 import type { CrashOutcome } from '../../../world/disk/disk.ts';
-import { ArmedFailpoints } from '../failpoints.ts';
+import { ArmedFailpoints } from '../state/failpoints.ts';
 import type { MemberMachine } from '../faults/context.ts';
-import type { EtcdMachine } from '../machine.ts';
-import type { World } from '../world.ts';
+import type { EtcdMachine } from '../state/machine.ts';
+import type { World } from '../state/world.ts';
 import { Channel } from './channel.ts';
 import { sitesAtFile, sitesAtLog } from './failpoints.ts';
 import { parseLine, type UpstreamMember } from './member_log.ts';

@@ -3,10 +3,10 @@
  * the member's role, the membership, snapshots and compactions. The lines that it matches are the same from 3.5.0
  * to 3.7.
  */
-import type { ProcessHost } from '../../../run/process.ts';
+import type { ProcessHost } from '../../../run/machines/process.ts';
 import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';
-import type { MemberState } from '../machine.ts';
-import type { Trigger, World } from '../world.ts';
+import type { MemberState } from '../state/machine.ts';
+import type { Trigger, World } from '../state/world.ts';
 import type { Membership } from './membership.ts';
 import type { PeerTraffic } from './peer_traffic.ts';
 

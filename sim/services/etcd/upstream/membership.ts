@@ -6,7 +6,7 @@
  * newest membership, because an id only ever moves forward: learner, voter, removed.
  */
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
-import type { World } from '../world.ts';
+import type { World } from '../state/world.ts';
 
 const stages = ['unknown', 'learner', 'voter', 'removed'] as const;
 type Stage = (typeof stages)[number];

@@ -10,7 +10,7 @@
 import { crc32c } from '../../../../core/base/crc32c.ts';
 import { type AppMessage, type Message, MessageType } from '../../../../core/raft/message.ts';
 import { msg } from '../../../base/message.ts';
-import { inSnapshot, type Invariants } from '../invariants.ts';
+import { inSnapshot, type Invariants } from '../invariants/invariants.ts';
 
 /** A committed entry's term, and the term of the leader that announced the commit. */
 interface Commit {

@@ -30,11 +30,11 @@ import {
   parseRecord,
   RecordType,
 } from '../../../../core/storage/wal/record.ts';
-import type { ProcessHost } from '../../../run/process.ts';
-import type { World } from '../../../run/world.ts';
+import type { ProcessHost } from '../../../run/machines/process.ts';
+import type { World } from '../../../run/world/world.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import type { CarriedMessage, ConnectionEnd, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
-import type { Invariants } from '../invariants.ts';
+import type { Invariants } from '../invariants/invariants.ts';
 import { PeerConnection, type PeerMessage, SeenIds } from './peer_connection.ts';
 import { PeerInvariants } from './peer_invariants.ts';
 

@@ -6,15 +6,15 @@
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { AnyAction } from '../../../faults/fault.ts';
-import type { CheckReport, ServiceContext } from '../../../run/service.ts';
-import type { World } from '../../../run/world.ts';
+import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';
+import type { World } from '../../../run/world/world.ts';
 import { startPreemptions } from '../../../runtimes/go/preemption.ts';
 import type { CheckResult } from '../../../trace/violation.ts';
 import { until } from '../../../world/script.ts';
-import { createInstance, type EtcdInstance } from '../instance.ts';
-import { invariantGuarantees, type InvariantName } from '../invariants.ts';
-import { type EtcdOptions, whyOptionsNotOnUpstream } from '../service.ts';
-import type { WorldOptions } from '../world.ts';
+import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
+import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
+import { type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
+import type { WorldOptions } from '../state/world.ts';
 import { UpstreamCluster } from './cluster.ts';
 import { upstreamFailpoints } from './failpoints.ts';
 import { hasSetting } from './flags.ts';
@@ -47,8 +47,17 @@ const needsHistory = msg(
 );
 const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
 
+/** Lets an etcd service run upstream etcd if its options or the run select that. Returns other services unchanged. */
+export function withUpstream(service: AnyService): AnyService {
+  if (!isEtcdService(service)) return service;
+  return {
+    ...service,
+    create: (context) => service.create({ ...context, createUpstream: createUpstreamInstance }),
+  };
+}
+
 /** Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not apply. */
-export function createUpstreamInstance(
+function createUpstreamInstance(
   context: ServiceContext,
   options: EtcdOptions,
   worldOptions: WorldOptions,

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { UsageError } from '../../../base/usage_error.ts';
 import { buildGo, type GoBuild } from '../../../runtimes/go/build.ts';
-import { testedReleases } from '../releases.ts';
+import { testedReleases } from './releases.ts';
 
 /** A version of etcd. */
 export interface EtcdVersion {

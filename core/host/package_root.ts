@@ -1,0 +1,45 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import thread from 'node:process';
+import { fileURLToPath } from 'node:url';
+
+/**
+ * The directory that contains detcd's package.json, with a trailing slash. Use it to locate shipped files,
+ * whether the code runs from source, compiled or bundled.
+ */
+export const packageRoot: URL = findPackageRoot(new URL('.', import.meta.url));
+
+function findPackageRoot(folder: URL): URL {
+  if (existsSync(new URL('package.json', folder))) return folder;
+  const parent = new URL('..', folder);
+  if (parent.href === folder.href) throw new Error(`no package.json above ${fileURLToPath(import.meta.url)}`);
+  return findPackageRoot(parent);
+}
+
+/**
+ * In a clone of detcd's repository, builds a target of tools/build_targets.mjs unless it is built already. This
+ * lets `npm start` print its verdict before it builds the viewer. The build reports its progress and its errors
+ * on stderr. An installed package is complete and has no build script, so there this does nothing.
+ */
+export function buildIfMissing(target: 'report' | 'viewer' | 'fleet'): void {
+  const script = fileURLToPath(new URL('tools/build.mjs', packageRoot));
+  if (existsSync(script) && !existsSync(new URL(`dist/stamps/${target}`, packageRoot)))
+    spawnSync(thread.execPath, [script, target], { stdio: ['ignore', 2, 2] });
+}
+
+/**
+ * Returns the path of a file in one of detcd's optional packages, such as `@detcd/postgres/engine.json`. The
+ * package may be installed in the current project or next to detcd. Returns undefined if it is in neither place.
+ */
+export function resolveOptional(specifier: string): string | undefined {
+  for (const from of [join(thread.cwd(), 'package.json'), import.meta.url]) {
+    try {
+      return createRequire(from).resolve(specifier);
+    } catch {
+      // It is not installed there.
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,59 @@
+/**
+ * All terminal output goes through this module. Much of it is untrusted: keys, values, trace contents and
+ * server errors. Control characters in that text could overwrite earlier output, set the window title or even
+ * inject keystrokes, so they are escaped:
+ *
+ *     command          destination              control characters
+ *     `detcd ctl`      terminal                 escaped, as in \u001b
+ *     `detcd ctl`      file or pipe             unchanged, to match etcdctl byte for byte
+ *     all others       terminal, file or pipe   escaped
+ *
+ * Newlines and tabs are kept. Use `printable` (core/base/bytes.ts) to force untrusted text onto one line. Our
+ * own colour codes pass through because they carry a random per-process nonce that no input can know.
+ */
+import { type ByteString, printable, toBytes, toText } from '../base/bytes.ts';
+
+/**
+ * A random tag that marks detcd's own colour codes. It comes from Web Crypto, not node:crypto, because the
+ * viewer runs parts of the CLI in a browser.
+ */
+const nonce = crypto.getRandomValues(new Uint32Array(2)).join('');
+const tokenPattern = new RegExp(`(\\r?\\n|\\t)|\\u001b${nonce}\\[(\\d+m)|[^\\n\\r\\t\\u001b]+|.`, 'gsu');
+const plain = /^[\t\n -~]*$/;
+
+/** Returns the ANSI style sequence for `code` (0 resets), tagged so that this module does not escape it. */
+export function colourCode(code: string): string {
+  return `\u001b${nonce}[${code}m`;
+}
+
+/** Escapes the control characters in `text`, except newlines, tabs and our own colour codes. */
+export function escapeForTerminal(text: string): string {
+  if (plain.test(text)) return text;
+  return text.replace(tokenPattern, (part, lineEnd?: string, colour?: string) => {
+    if (lineEnd !== undefined) return lineEnd;
+    return colour === undefined ? printable(part) : `\u001b[${colour}`;
+  });
+}
+
+export function printOut(text: string): void {
+  process.stdout.write(escapeForTerminal(text));
+}
+
+export function printError(text: string): void {
+  process.stderr.write(escapeForTerminal(text));
+}
+
+/** Overwrites the last line of stderr, which must be a terminal. An empty string clears the line. */
+export function rewriteLine(text: string): void {
+  process.stderr.write(`\r\u001b[2K${printable(text)}`);
+}
+
+/** Prints the output of `detcd ctl`. Escapes it only if `stream` is a terminal. */
+export function printBytes(stream: NodeJS.WriteStream, bytes: ByteString): void {
+  stream.write(stream.isTTY ? escapeForTerminal(toText(bytes)) : toBytes(bytes));
+}
+
+/** Quotes `text` for a POSIX shell, for commands that the user may copy. */
+export function shellQuote(text: string): string {
+  return /^[\w@%+=:,./][\w@%+=:,./-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,19 @@
+import { fileURLToPath } from 'node:url';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
+import { packageRoot } from './package_root.ts';
+
+/**
+ * Starts one of this package's worker threads from its built bundle, because Node cannot run the sources in a
+ * worker. Workers don't inherit the compile cache (see bin/detcd.mjs), so its path is passed in the
+ * environment.
+ */
+export function startThread(
+  name: 'pool' | 'hash' | 'watchdog' | 'program',
+  options: WorkerOptions = {},
+): Worker {
+  const cache = fileURLToPath(new URL('dist/compile_cache', packageRoot));
+  return new Worker(new URL(`dist/program/${name}_thread.js`, packageRoot), {
+    ...options,
+    env: { NODE_COMPILE_CACHE: cache, ...process.env },
+  });
+}

@@ -1,0 +1,140 @@
+/**
+ * Reads and writes a run's files: the trace (binary or JSON lines, optionally gzipped) and the self-contained
+ * HTML report.
+ */
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
+import { buildIfMissing, packageRoot } from '../../core/host/package_root.ts';
+import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
+import { JsonLinesReader } from '../trace/json_lines.ts';
+import { failureReason } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { readOpened } from './opened_file.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
+import { redactRun, redactText } from '../trace/redact.ts';
+
+const traceFileName = 'trace.detcd';
+const reportFileName = 'report.html';
+const ownerFileName = '.owner';
+
+/** The paths of the files that `save` wrote. */
+export interface WrittenFiles {
+  /** The path of `trace.detcd`, which `replay` and `shrink` accept. */
+  readonly trace: string;
+  /** The path of the HTML report, or null if the viewer has not been built. */
+  readonly report: string | null;
+}
+
+/** Redacts a run's credentials, unless DETCD_REDACT is 0. */
+export function withoutCredentials(file: RunFile, environments?: readonly object[]): RunFile {
+  return process.env['DETCD_REDACT'] === '0' ? file : redactRun(file, environments);
+}
+
+/** Redacts the credentials in a text, unless DETCD_REDACT is 0. */
+export function textWithoutCredentials(text: string): string {
+  return process.env['DETCD_REDACT'] === '0' ? text : redactText(text);
+}
+
+/** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */
+export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
+  try {
+    mkdirSync(directory, { recursive: true });
+    const bytes = gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
+    const trace = join(directory, traceFileName);
+    writeFileSync(trace, bytes);
+    const page = reportPage(bytes);
+    if (page === null) return { trace, report: null };
+    const report = join(directory, reportFileName);
+    writeFileSync(report, page);
+    return { trace, report };
+  } catch (error) {
+    throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);
+  }
+}
+
+/** Returns the path of the report in a run's directory, if there is one. */
+export function reportIn(directory: string): string | undefined {
+  const path = join(directory, reportFileName);
+  return existsSync(path) ? path : undefined;
+}
+
+/**
+ * Returns a directory that belongs to `owner` alone: the first of `preferred`, `preferred.2`, ... that is
+ * free or already the owner's. Repeating a run thus replaces its own files, and never those of another
+ * scenario with the same name. The claim is atomic, so parallel processes cannot get the same directory.
+ */
+export function claimDirectory(preferred: string, owner: readonly unknown[]): string {
+  // Store a hash, because `owner` contains absolute paths, and users may share these directories with others.
+  const id = createHash('sha256').update(JSON.stringify(owner)).digest('hex');
+  for (let number = 1; ; number++) {
+    const directory = number === 1 ? preferred : `${preferred}.${number}`;
+    const marker = join(directory, ownerFileName);
+    if (createExclusively(marker, id) || readFileSync(marker, 'utf8') === id) return directory;
+  }
+}
+
+/** Creates a file and its directory. Returns false if the file exists. Throws UsageError on other errors. */
+export function createExclusively(path: string, text: string): boolean {
+  try {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text, { flag: 'wx' });
+    return true;
+  } catch (error) {
+    if (existsSync(path)) return false;
+    throw new UsageError(`${dirname(path)}: can't write there: ${failureReason(error)}`);
+  }
+}
+
+const standalonePage = fileURLToPath(new URL('dist/viz/standalone.html', packageRoot));
+const tracePlaceholder = '__DETCD_TRACE__';
+
+/** Returns the standalone viewer with a gzipped trace embedded, or null if the viewer has not been built. */
+export function reportPage(trace: Uint8Array): string | null {
+  buildIfMissing('report');
+  if (!existsSync(standalonePage)) return null;
+  const page = readFileSync(standalonePage, 'utf8');
+  const parts = page.split(tracePlaceholder);
+  if (parts.length !== 2)
+    throw new Error(`${standalonePage}: expected the placeholder ${tracePlaceholder} to occur exactly once`);
+  return parts.join(Buffer.from(trace).toString('base64'));
+}
+
+/**
+ * Reads a trace in either format, gzipped or not. `path` may be a run's directory. Throws UsageError naming
+ * the file.
+ */
+export function readRunFile(path: string): RunFile {
+  return readOpened(traceAt(path), (bytes) => {
+    const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
+    builtInFaults.checkRecorded(file.info);
+    return file;
+  });
+}
+
+/** Returns the trace file inside `path` if that is a directory, or else `path` itself. */
+export function traceAt(path: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path;
+  const inside = join(path, traceFileName);
+  if (existsSync(inside)) return inside;
+  throw new UsageError(`${path}: expected a trace file, found a directory without ${traceFileName}.`);
+}
+
+/** The number of bytes to decode at a time, because Node's strings are limited to about 512 MB. */
+const pieceBytes = 1 << 22;
+const newline = 0x0a;
+
+/** Parses a trace in the JSON lines format. Throws TraceFormatError. */
+function readLines(bytes: Buffer): RunFile {
+  const reader = new JsonLinesReader();
+  for (let start = 0; start < bytes.length;) {
+    const near = start + pieceBytes >= bytes.length ? -1 : bytes.indexOf(newline, start + pieceBytes);
+    const end = near < 0 ? bytes.length : near + 1;
+    const text = bytes.toString('utf8', start, end);
+    for (const line of (text.endsWith('\n') ? text.slice(0, -1) : text).split('\n')) reader.take(line);
+    start = end;
+  }
+  return reader.finish();
+}

@@ -1,0 +1,145 @@
+/**
+ * Prepares a user's scenario for the runner: validates it, fills in defaults, and guards against silent
+ * misuse.
+ */
+import { basename } from 'node:path';
+import { inspect } from 'node:util';
+import { describeValue, findProblem, UsageError } from '../base/input.ts';
+import { layoutOf } from '../run/scenario/layout.ts';
+import { discardPromise } from '../run/machines/process.ts';
+import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
+import { useProjectPaths } from '../runtimes/node/project_paths.ts';
+import { type CallKind, watched } from '../world/open_call.ts';
+import { type CallRules, type Script, runUserScript } from '../world/script.ts';
+import { scenarioSchema, withDefaults } from './scenario_schema.ts';
+import { findField, withUserLine } from './user_code.ts';
+import { watchForLoops } from '../watchdog/watchdog.ts';
+import { isBuiltIn } from '../run/scenario/origin.ts';
+
+/**
+ * Returns the scenario that the user wrote in `file`, ready to run. Throws UsageError that names the invalid
+ * field. During a run, errors in its scripts, model and goals are reported with the user's line.
+ */
+export function completeScenario(given: unknown, file: string): CompleteScenario {
+  useProjectPaths();
+  watchForLoops(file);
+  if (isBuiltIn(given)) return given;
+  const problem = findProblem(scenarioSchema, given);
+  if (problem !== null)
+    throw new UsageError(`${findField(file, problem.path)}: ${problem.message}`, problem.path);
+  const valid = given as Scenario;
+  if (Object.keys(valid).length === 0)
+    throw new UsageError(`${file}: the scenario is empty: give it \`machines\` or a \`workload\`.`);
+
+  const words = basename(file)
+    .replace(/\..*/, '')
+    .toLowerCase()
+    .match(/[a-z0-9]+/g);
+  const scenario = withDefaults(valid, words?.join('-') ?? 'scenario');
+  const { workload, setup, finalReads, nemesis, model, sometimes } = scenario;
+  if (typeof workload === 'object' && (setup ?? finalReads) !== undefined) {
+    const field = setup === undefined ? 'finalReads' : 'setup';
+    throw new UsageError(
+      `${findField(file, [field])}: the workload is a module, so export \`${field}\` from that module as an async function.`,
+      [field],
+    );
+  }
+  const { clientRules } = layoutOf(scenario).primary.service;
+  return {
+    ...guardMethods(file, scenario, ['operationKind']),
+    ...watchProperties(scenario),
+    ...(typeof workload === 'function' && { workload: guardScript(file, workload, clientRules) }),
+    ...(setup && { setup: guardScript(file, setup, clientRules) }),
+    ...(finalReads && { finalReads: guardScript(file, finalReads, clientRules) }),
+    ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
+    ...(model && { model: guardModel(file, model) }),
+    sometimes: sometimes.map((goal) => guardMethods(file, goal, ['when'])),
+  };
+}
+
+function guardScript<Subject>(
+  file: string,
+  start: (subject: Subject) => Script,
+  rules?: CallRules,
+): (subject: Subject) => Script {
+  return function* (subject) {
+    try {
+      yield* runUserScript(subject as Subject & object, start, rules);
+    } catch (error) {
+      throw withUserLine(file, error);
+    }
+  };
+}
+
+/** Returns a copy in which these methods, where present, throw with the user's line. */
+function guardMethods<Holder extends object>(file: string, holder: Holder, names: readonly string[]): Holder {
+  const copy = { ...holder };
+  for (const name of names) {
+    const method: unknown = Reflect.get(holder, name);
+    if (typeof method !== 'function') continue;
+    Reflect.set(copy, name, (...args: unknown[]): unknown => {
+      try {
+        return watched('property', () => method.apply(holder, args));
+      } catch (error) {
+        throw withUserLine(file, error);
+      }
+    });
+  }
+  return copy;
+}
+
+/** The search takes any value for a state, so a `step` that returns no state would accept every history. */
+function guardModel(file: string, given: HistoryModel): HistoryModel {
+  const model = guardMethods(file, given, ['step', ...Object.keys(given)]);
+  return {
+    ...model,
+    step(...args) {
+      const state: unknown = model.step(...args);
+      // undefined and false are valid states only if the initial state has that type, or an operation stored
+      // false.
+      const isMissing = state === undefined && model.initial !== undefined;
+      const isVerdict =
+        state === false &&
+        typeof model.initial !== 'boolean' &&
+        !/\bfalse\b/.test(inspect(args, { depth: null }));
+      if (!isMissing && !isVerdict && !discardPromise(state)) return state;
+      const path = ['model', 'step'];
+      throw new UsageError(
+        `${findField(file, path)}: expected \`model.step\` to return the next state, or \`impossible\`, found ${describeValue(state)}.`,
+        path,
+      );
+    },
+  };
+}
+
+/**
+ * Returns the scenario's `always`, `eventually` and `check`, wrapped so that the watchdog times their calls.
+ */
+function watchProperties({
+  always,
+  eventually,
+  check,
+}: Scenario): Pick<Scenario, 'always' | 'eventually' | 'check'> {
+  return {
+    ...(always && { always: mapValues(always, (holds) => watch('property', holds)) }),
+    ...(eventually && {
+      eventually: mapValues(eventually, (each) =>
+        typeof each === 'function'
+          ? watch('property', each)
+          : { ...each, holds: watch('property', each.holds) },
+      ),
+    }),
+    ...(check && { check: watch('check', check) }),
+  };
+}
+
+function watch<Result>(kind: CallKind, call: (state: RunState) => Result): (state: RunState) => Result {
+  return (state) => watched(kind, () => call(state));
+}
+
+function mapValues<Value>(
+  byName: Readonly<Record<string, Value>>,
+  map: (value: Value) => Value,
+): Record<string, Value> {
+  return Object.fromEntries(Object.entries(byName).map(([name, value]) => [name, map(value)]));
+}

@@ -1,0 +1,162 @@
+/** The schema and the defaults of a user's scenario. */
+import * as z from 'zod';
+import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
+import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
+import { nemesisOptionsSchema } from '../faults/default_nemesis.ts';
+import type { CompleteScenario, Goal, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
+import type { Service } from '../run/scenario/service.ts';
+import { etcd, type EtcdService } from '../services/etcd/service.ts';
+import type { LinkParameters } from '../world/network.ts';
+
+/** Makes the compiler reject a schema that lacks a field of the type. */
+export type ShapeOf<Type> = Record<keyof Type, z.ZodType>;
+
+const milliseconds = wholeNumber(0, durationMsMax);
+const per10k = wholeNumber(0, 10_000).exactOptional();
+const script = z.custom(
+  (value) => syncFunction.safeParse(value).success,
+  'a function* that waits with yield*',
+);
+
+const scriptOrProgram = z.custom(
+  (value) => script.safeParse(value).success || ('runtime' in Object(value) && 'create' in Object(value)),
+  "a function* that waits with yield*, or nodeWorkload('./clients.ts') for a module whose default export is an async function",
+);
+const phaseScript = z.custom(
+  (value) => script.safeParse(value).success,
+  "a function* that waits with yield* (export an async one from the module of nodeWorkload('./clients.ts'))",
+);
+const arbitrary = z.custom(
+  (value) => ['generate', 'shrink'].every((name) => typeof Reflect.get(Object(value), name) === 'function'),
+  'a fast-check arbitrary, such as fc.array(fc.nat())',
+);
+const goal = z.strictObject({
+  goal: z.string(),
+  when: plainFunction.optional(),
+  isWatched: z.boolean().optional(),
+} satisfies ShapeOf<Goal>);
+
+const serviceShape = {
+  kind: z.string().min(1),
+  members: wholeNumber(1, machinesMax),
+  membersMin: wholeNumber(1, machinesMax).optional(),
+  spares: wholeNumber(0, machinesMax).optional(),
+  namePrefix: z.string().min(1).optional(),
+  numberedFirst: z.boolean().optional(),
+  hasRoles: z.boolean().optional(),
+  collapsed: z.boolean().optional(),
+  faultsDuringBoot: z.boolean().optional(),
+  recoveryMs: milliseconds.optional(),
+  faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
+  bugs: z.array(z.string()).optional(),
+  clientRules: z
+    .strictObject({ nested: z.array(z.string()), checkArguments: plainFunction })
+    .partial()
+    .optional(),
+  options: z.unknown().optional(),
+  env: z.unknown().optional(),
+  parts: z.unknown().optional(),
+  create: plainFunction,
+} satisfies ShapeOf<Service>;
+
+const service = z
+  .custom(
+    (value) => 'kind' in Object(value) || 'create' in Object(value),
+    "a service, such as etcd() or node('./main.ts')",
+  )
+  .pipe(z.strictObject(serviceShape));
+
+const model = z.strictObject({
+  initial: z.unknown(),
+  step: plainFunction,
+  describe: plainFunction.optional(),
+  describeState: plainFunction.optional(),
+  part: plainFunction.optional(),
+  writes: plainFunction.optional(),
+  key: plainFunction.optional(),
+  equal: plainFunction.optional(),
+  fast: plainFunction.optional(),
+} satisfies ShapeOf<HistoryModel>);
+
+const links = z.strictObject({
+  delayMinNs: wholeNumber(0).exactOptional(),
+  delayMeanNs: wholeNumber(0).exactOptional(),
+  lossPer10k: per10k,
+  duplicatePer10k: per10k,
+  reorderPer10k: per10k,
+} satisfies ShapeOf<LinkParameters>);
+
+/**
+ * Every field is optional. It also accepts a complete scenario, so that users can vary one of the catalogue.
+ */
+export const scenarioSchema: z.ZodObject = z
+  .strictObject({
+    name: z.string().regex(/^[a-z0-9]+(?:-[a-z0-9]+)*$/, "lower-case words joined by '-'"),
+    description: z.string().min(1),
+    machines: z
+      .record(z.string().regex(/^\w[\w.-]*$/, 'a host name'), service)
+      .refine((machines) => Object.keys(machines).length > 0, 'an object with at least one service'),
+    primary: z.string(),
+    durationMs: wholeNumber(1, durationMsMax),
+    recoveryMs: milliseconds,
+    links,
+    input: arbitrary,
+    workload: scriptOrProgram,
+    setup: phaseScript,
+    finalReads: phaseScript,
+    clients: wholeNumber(0, clientsMax),
+    windDownMs: milliseconds,
+    model,
+    consistency: z.enum(['linearizable', 'sequential']),
+    operationKind: plainFunction,
+    nemesis: z.union([script, nemesisOptionsSchema]),
+    always: z.record(z.string(), plainFunction),
+    eventually: z.record(
+      z.string(),
+      z.union([plainFunction, z.strictObject({ withinMs: milliseconds.optional(), holds: plainFunction })]),
+    ),
+    sometimes: z.union([z.record(z.string(), plainFunction), z.array(goal)]),
+    check: plainFunction,
+    seedPrefix: z.string(),
+    expectsRequests: z.boolean(),
+    mustEarnPass: z.boolean(),
+  } satisfies ShapeOf<CompleteScenario>)
+  .partial();
+
+/** The machines of a scenario that names none. */
+export type DefaultMachines = { readonly etcd: EtcdService };
+
+/** Fills in the defaults of a valid scenario. */
+export function withDefaults(given: Scenario, defaultName: string): CompleteScenario {
+  const {
+    name,
+    workload,
+    durationMs = 20_000,
+    sometimes = [],
+    clients = workload === undefined ? Number((given.setup ?? given.finalReads) !== undefined) : 3,
+  } = given;
+  const machines: Machines = given.machines ?? { etcd: etcd() };
+  return {
+    // A default name does not seed the run, so that renaming the file changes nothing.
+    ...(name === undefined && { seedPrefix: '' }),
+    // A workload that sends no request has probably forgotten a `yield*`. But a workload without a parameter
+    // is idle on purpose, and a scenario with `input` may draw an empty value.
+    expectsRequests:
+      given.input === undefined &&
+      (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
+    mustEarnPass: true,
+    ...given,
+    name: name ?? defaultName,
+    description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,
+    machines,
+    clients,
+    durationMs,
+    sometimes: isGoalList(sometimes)
+      ? sometimes
+      : Object.entries(sometimes).map(([key, when]) => ({ goal: key, when, isWatched: true })),
+  };
+}
+
+function isGoalList(goals: Scenario['sometimes']): goals is readonly Goal[] {
+  return Array.isArray(goals);
+}

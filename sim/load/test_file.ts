@@ -1,0 +1,218 @@
+/**
+ * Loads the `simTest`s of a test file without its test runner, for worker threads and for the CLI. The file
+ * is bundled with substitutes for the runner's functions (bundler_scenario.ts), and evaluated:
+ *
+ *     describe, suite      evaluate their bodies
+ *     simTest              records its name, options and scenario
+ *     it, test             do nothing
+ *     hooks and mocks      do nothing, and make the tests in their scope unavailable
+ *
+ * A test is addressed as `FILE#NAME`, where NAME may start with the names of its suites.
+ */
+import { resolve } from 'node:path';
+import { format, inspect } from 'node:util';
+import { shellQuote } from '../../core/host/printing.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario.ts';
+import { writeBundle } from './scenario_bundle.ts';
+import { evaluateBundle, sourceOf, withLoadErrors } from './scenario_file.ts';
+
+/** A `simTest` that a file has declared. */
+export interface DeclaredTest {
+  readonly name: string;
+  /** The names of its suites and its own, joined by ` > `. */
+  readonly fullName: string;
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly scenario: object;
+  /** The name of a hook or a mock that applies to it, and that only the test runner can execute. */
+  readonly needs: string | undefined;
+}
+
+/** Called by `simTest` in place of declaring a test. */
+export type TestCollector = (name: string, options: object, scenario: object) => void;
+
+interface Suite {
+  readonly names: readonly string[];
+  readonly parent: Suite | null;
+  needs?: string;
+}
+
+type Call = (...args: unknown[]) => unknown;
+
+// A global, because a test runner may load detcd a second time.
+const collectorKey = Symbol.for('detcd: collect tests');
+
+/** What lets workers and the CLI load a scenario whose test file they cannot load. */
+export const ownFileHint =
+  "Move the scenario to a file of its own, and name that in the test's `file` option.";
+
+/** Splits `FILE#NAME`. `test` is undefined if the path has no such suffix. */
+export function parseTestPath(path: string): { readonly file: string; readonly test: string | undefined } {
+  const [, file = path, test] = /^(.*?\.[cm]?[jt]sx?)#(.*)$/s.exec(path) ?? [];
+  return { file, test };
+}
+
+/** Whether a path names a test file, by the usual convention or by selecting a test. */
+export function namesTestFile(path: string): boolean {
+  return parseTestPath(path).test !== undefined || /\.(?:test|spec)\.[cm]?[jt]sx?$/.test(path);
+}
+
+/** Returns the collector while `collectTests` evaluates a file. */
+export function activeCollector(): TestCollector | undefined {
+  return Reflect.get(globalThis, collectorKey) as TestCollector | undefined;
+}
+
+/** Bundles the file of a test without evaluating it, and returns the bundle's path. Throws UsageError. */
+export function bundleTestFile(path: string): string {
+  const { file } = parseTestPath(path);
+  // A missing file gets a clearer error here than from the bundler.
+  sourceOf(file);
+  return writeBundle(file, resolve(file), 'test');
+}
+
+const testsByBundle = new Map<string, readonly DeclaredTest[]>();
+
+/** Returns the `simTest`s of a test file. Throws UsageError. */
+export function testsIn(path: string, bundle = bundleTestFile(path)): readonly DeclaredTest[] {
+  const tests =
+    testsByBundle.get(bundle) ??
+    withLoadErrors(parseTestPath(path).file, () => collectTests(() => evaluateBundle(bundle)));
+  testsByBundle.set(bundle, tests);
+  return tests;
+}
+
+/**
+ * Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares. Throws
+ * UsageError if a suite is async, because it may declare further tests later.
+ */
+export function collectTests(evaluate: () => unknown): DeclaredTest[] {
+  const found: { suite: Suite; test: Omit<DeclaredTest, 'needs'> }[] = [];
+  const root: Suite = { names: [], parent: null };
+  const pending: Promise<unknown>[] = [];
+  let current = root;
+  let deferred: (() => void)[] = [];
+  let isVitest = false;
+  const evaluateSuite = (suite: Suite, body: () => unknown): void => {
+    const outer = [current, deferred] as const;
+    [current, deferred] = [suite, []];
+    const result = body();
+    if (result instanceof Promise) pending.push(result);
+    for (const inner of deferred) inner();
+    [current, deferred] = outer;
+  };
+  const addSuite = (name: string, body: () => unknown): void => {
+    const suite = { names: [...current.names, name], parent: current };
+    // The order decides which value a body sees in a variable that is assigned again.
+    if (isVitest) deferred.push(() => evaluateSuite(suite, body));
+    else evaluateSuite(suite, body);
+  };
+  const collect: TestCollector = (name, options, scenario) => {
+    const fullName = [...current.names, name].join(' > ');
+    found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario } });
+  };
+  const substitutes = createSubstitutes(
+    addSuite,
+    (name) => void (current.needs ??= name),
+    () => isVitest,
+  );
+  const runner = { ...substitutes, useVitest: () => (isVitest = true) };
+  // Jest and vitest can also provide their functions as globals.
+  withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: runner, [collectorKey]: collect }, () =>
+    evaluateSuite(root, evaluate),
+  );
+  if (pending.length > 0) {
+    // The rest of those bodies must not declare real tests.
+    Reflect.set(globalThis, collectorKey, () => undefined);
+    void Promise.allSettled(pending).then(() => Reflect.deleteProperty(globalThis, collectorKey));
+    throw new UsageError(`an async \`describe\` needs its test runner. ${ownFileHint}`);
+  }
+  const needsOf = (suite: Suite | null): string | undefined =>
+    suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
+  return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
+}
+
+function withGlobals(globals: object, work: () => void): void {
+  const before = Reflect.ownKeys(globals).map(
+    (key) => [key, Object.getOwnPropertyDescriptor(globalThis, key)] as const,
+  );
+  Object.assign(globalThis, globals);
+  try {
+    work();
+  } finally {
+    for (const [key, descriptor] of before)
+      if (descriptor === undefined) Reflect.deleteProperty(globalThis, key);
+      else Object.defineProperty(globalThis, key, descriptor);
+  }
+}
+
+/** Returns a function that accepts any chain of modifiers, such as `.skipIf(x).concurrent`. */
+function chainable(call: Call, members: Readonly<Record<string, unknown>> = {}): Call {
+  const chain: Call = new Proxy(() => undefined, {
+    apply: (_, __, args: unknown[]) => call(...args) ?? chain,
+    get: (_, key) => (typeof key === 'symbol' || key === 'then' ? undefined : (members[key] ?? chain)),
+  });
+  return chain;
+}
+
+function createSubstitutes(
+  addSuite: (name: string, body: () => unknown) => void,
+  addNeed: (name: string) => void,
+  isVitest: () => boolean,
+): Record<string, unknown> {
+  const declareSuite = (name: unknown, rest: readonly unknown[], row: readonly unknown[] = []): void => {
+    const body = rest.find((each): each is Call => typeof each === 'function');
+    const template = typeof name === 'function' ? name.name : String(name);
+    const title = template.replaceAll(/\$(\w+)/g, (all, key: string) => {
+      const value: unknown = Reflect.get(Object(row[0]), key);
+      if (value === undefined) return all;
+      return typeof value === 'string' && !isVitest() ? value : inspect(value);
+    });
+    const placeholders = title.match(/%[sdifjo]/g)?.length ?? 0;
+    if (body !== undefined) addSuite(format(title, ...row.slice(0, placeholders)), () => body(...row));
+  };
+  const table = (argumentsOf: (row: unknown) => readonly unknown[]) => (rows: readonly unknown[]) =>
+    chainable((name, ...rest) => rows.forEach((row) => declareSuite(name, rest, argumentsOf(row))));
+  const describe = chainable((name, ...rest) => declareSuite(name, rest), {
+    each: table((row) => (Array.isArray(row) ? row : [row])),
+    for: table((row) => [row]),
+    skip: chainable(() => undefined),
+    skipIf: (isSkipped: unknown) => (isSkipped ? chainable(() => undefined) : describe),
+    runIf: (runs: unknown) => (runs ? describe : chainable(() => undefined)),
+  });
+  const needed = hooksAndMocks.map((name) => [name, chainable(() => addNeed(name))] as const);
+  const members = { ...Object.fromEntries(needed), describe, suite: describe };
+  // node:test also has all of its functions as members of `test`.
+  const test = chainable(() => undefined, members);
+  return { ...members, it: test, test };
+}
+
+/**
+ * Returns the test that `path` selects, which may omit the name if the file has only one. Throws UsageError
+ * if it selects none or several, or one that needs the test runner.
+ */
+export function selectTest(path: string, tests: readonly DeclaredTest[]): DeclaredTest {
+  const { file, test: wanted } = parseTestPath(path);
+  // Jest joins the names with spaces.
+  const exact = tests.filter(({ fullName }) =>
+    [fullName, fullName.replaceAll(' > ', ' ')].includes(wanted ?? ''),
+  );
+  const matches =
+    exact.length > 0 ? exact : tests.filter(({ name }) => wanted === undefined || wanted === name);
+  const [test] = matches;
+  if (test === undefined || matches.length > 1) {
+    if (tests.length === 0)
+      throw new UsageError(
+        `${file} declares no simTest. If it exports a scenario, do not name it like a test file.`,
+      );
+    if (exact.length > 1)
+      throw new UsageError(`${file} has ${exact.length} tests named "${wanted}": give each its own name.`);
+    const choices = tests.map(({ fullName }) => `\n  ${shellQuote(`${file}#${fullName}`)}`).join('');
+    const problem = test === undefined ? `has no simTest named "${wanted}"` : 'has several simTests';
+    throw new UsageError(`${file} ${problem}. Name one of these:${choices}`);
+  }
+  if (test.needs !== undefined && test.options['file'] === undefined)
+    throw new UsageError(
+      `${file} uses \`${test.needs}\`, which only its test runner can execute. ${ownFileHint}`,
+    );
+  return test;
+}

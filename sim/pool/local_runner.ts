@@ -1,0 +1,129 @@
+/** Runs the seeds of a `simTest` in the test's own thread, and confirms each failure by repeating it. */
+import { UsageError } from '../base/usage_error.ts';
+import { verbatim } from '../base/message.ts';
+import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
+import { type CrashPointOptions, CrashPointSearch } from '../search/crash_points.ts';
+import { brokenResult, resultOf, type SwarmResult } from '../search/swarm.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { Verdict } from '../trace/run_info.ts';
+import { createViolation } from '../trace/violation.ts';
+import { findDivergence } from './confirm.ts';
+import { isDebugging } from '../report/failure.ts';
+import { optionsFor } from './swarm_runs.ts';
+import type { RunSettings } from './worker_pool.ts';
+
+export interface LocalRunnerOptions {
+  readonly scenario: LoadedScenario;
+  readonly settings: RunSettings;
+  /** By stored seed: turns the run of that seed into the one that replays its stored failure. */
+  readonly stored: ReadonlyMap<string, (seeded: LoadedRequest) => LoadedRequest>;
+  /** Unless this is null, each seed tries all of its crash points in place of the nemesis. */
+  readonly crashPoints: CrashPointOptions | null;
+  /** Selects the failure to report if a seed has several failing crash points. */
+  readonly isSought: (verdict: Verdict) => boolean;
+  /** Called with the wall time of each run. */
+  readonly onRun: (wallMs: number) => void;
+}
+
+/** A seed that did not pass. */
+export type FailedSeed = CheckedRun & {
+  readonly request: LoadedRequest;
+  readonly search: CrashPointSearch | null;
+};
+
+/** The outcome of a seed in the test's thread. */
+export interface SeedOutcome<Failure = FailedSeed> {
+  readonly result: SwarmResult;
+  /** Absent if the seed passed. */
+  readonly failure?: Failure;
+}
+
+export class LocalRunner {
+  /** The crash point search of each seed so far. */
+  readonly searches: CrashPointSearch[] = [];
+  private readonly options: LocalRunnerOptions;
+  private readonly runChecked: (request: RunRequest) => CheckedRun;
+
+  constructor(options: LocalRunnerOptions) {
+    this.options = options;
+    this.runChecked = checkedRunner(options.onRun);
+  }
+
+  async run(seed: string): Promise<SeedOutcome> {
+    const { scenario, settings, stored, crashPoints } = this.options;
+    const startMs = performance.now();
+    const seeded = { ...settings, scenario, seed };
+    const search = crashPoints && (await this.searchCrashPoints(seeded, crashPoints));
+    const request =
+      search === null ? (stored.get(seed)?.(seeded) ?? seeded) : this.runToReport(search, seeded);
+    const run = this.runChecked(request);
+    const failure = { ...run, request, search };
+    const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
+    if (run.problem !== null) {
+      const broken = { scenario: scenario.name, seed, canary: false };
+      const id = run.file === null ? 'run/no-exception' : 'run/deterministic';
+      const violation = createViolation(id, verbatim(run.problem[0] ?? ''), 0);
+      return {
+        result: brokenResult(broken, optionsFor(broken, scenario, settings), violation, timing),
+        failure,
+      };
+    }
+    const result = resultOf(run.file, false, timing);
+    return result.passed ? { result } : { result, failure };
+  }
+
+  private async searchCrashPoints(
+    request: RunRequest,
+    options: CrashPointOptions,
+  ): Promise<CrashPointSearch> {
+    const search = new CrashPointSearch(request, options);
+    // oxlint-disable-next-line no-await-in-loop
+    while (search.advance()) await new Promise((resolve) => setImmediate(resolve));
+    this.searches.push(search);
+    return search;
+  }
+
+  /** Returns the request of a search's most relevant failure, or else of its run without faults. */
+  private runToReport({ failures }: CrashPointSearch, seeded: LoadedRequest): LoadedRequest {
+    const failure = failures.find(({ file }) => this.options.isSought(file.info.verdict)) ?? failures[0];
+    return { ...(failure?.request ?? { ...seeded, faultSchedule: [] }), scenario: seeded.scenario };
+  }
+}
+
+/** `problem` explains why the seed has no valid verdict: it threw, or it is nondeterministic. */
+type CheckedRun =
+  | { readonly file: RunFile; readonly problem: null }
+  | { readonly file: RunFile | null; readonly problem: readonly string[] };
+
+/**
+ * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
+ * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
+ * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
+ */
+function checkedRunner(onRun: (wallMs: number) => void): (request: RunRequest) => CheckedRun {
+  let first: readonly [RunRequest, RunFile] | undefined;
+  const timed = <Result>(run: () => Result): Result => {
+    const startMs = performance.now();
+    const result = run();
+    onRun(performance.now() - startMs);
+    return result;
+  };
+  return (request) => {
+    try {
+      const file = timed(() => runScenario(request));
+      if (isDebugging() || (first !== undefined && file.info.verdict.passed)) return { file, problem: null };
+      const repeat = (): string[] | null => findDivergence(request, file);
+      // A failure is repeated in a new thread, so its time says nothing about later runs.
+      const problem =
+        (file.info.verdict.passed ? timed(repeat) : repeat()) ??
+        (first === undefined ? null : findDivergence(...first));
+      first ??= [request, file];
+      return problem === null ? { file, problem: null } : { file, problem };
+    } catch (error) {
+      if (error instanceof UsageError) return { file: null, problem: [error.message] };
+      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      return { file: null, problem: ['the run threw', ...stack.split('\n')] };
+    }
+  };
+}

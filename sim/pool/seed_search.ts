@@ -1,0 +1,140 @@
+/**
+ * Finds the first seed of a test that does not pass, in the test's thread and in its workers. Seeds are
+ * handed out in order, and the search ends only when every earlier seed has passed. So the result does not
+ * depend on the number of workers or on their speed.
+ *
+ * The test's thread never waits. Once no new seed is left, it runs the earliest one that has no result yet,
+ * so a worker that hangs or dies cannot hold up the test.
+ */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import type { SwarmResult } from '../search/swarm.ts';
+import type { TestWorkers } from './test_workers.ts';
+import type { SeedOutcome } from './local_runner.ts';
+
+export interface SeedSearch<Failure> {
+  /** The saved seeds. They come first, always run, and stay in the test's thread, which has their faults. */
+  readonly saved: readonly string[];
+  readonly fresh: Iterator<string, void>;
+  /** The number of `fresh` seeds, which may be Infinity. */
+  readonly freshCount: number;
+  /** The wall time after which no further new seed starts. */
+  readonly timeMs: number;
+  readonly workers: Pick<TestWorkers, 'grow' | 'hasRoom' | 'run' | 'giveUpAt' | 'isUsable'>;
+  /** The new seeds that need not run, with their passes. */
+  readonly resumed: ReadonlyMap<string, SwarmResult>;
+  /** Runs a seed in the test's thread. */
+  readonly local: { run(seed: string): Promise<SeedOutcome<Failure>> };
+  /** The wall time after which the search gives up, because the test runner has (default: no limit). */
+  readonly timeoutMs?: number;
+  /** Called as soon as a seed has passed anywhere, or has failed in the test's thread. */
+  readonly onResult: (result: SwarmResult) => void;
+}
+
+export interface SeedSearchResult<Failure> {
+  /** The results of the seeds before the failure, in order. */
+  readonly passes: readonly SwarmResult[];
+  readonly failure: Failure | undefined;
+  /** Whether `timeoutMs` ended the search before it had a result. */
+  readonly isTimedOut: boolean;
+}
+
+interface Entry<Failure> {
+  readonly seed: string;
+  here?: SeedOutcome<Failure>;
+  /** Null if the worker died. */
+  inWorker?: SwarmResult | null;
+  isReported?: true;
+}
+
+/** Runs the search to its end. */
+export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise<SeedSearchResult<Failure>> {
+  const { saved, fresh, freshCount, workers, local, onResult, timeoutMs = Infinity } = search;
+  const startMs = performance.now();
+  const endMs = startMs + search.timeMs;
+  const entries: Entry<Failure>[] = saved.map((seed) => ({ seed }));
+  /** The seeds that failed or died in a worker. No new seed starts until this thread has run them. */
+  let suspects: Entry<Failure>[] = [];
+  let reference: SwarmResult | undefined;
+  let [passed, startedCount, isClosed, isOver, trustsWorkers] = [0, 0, false, false, true];
+
+  const takeFresh = (): Entry<Failure> | undefined => {
+    // However short the time is, one new seed runs.
+    isClosed ||= startedCount > 0 && performance.now() >= endMs;
+    if (isClosed || suspects.length > 0) return undefined;
+    for (let next = fresh.next(); next.done !== true; next = fresh.next()) {
+      const result = search.resumed.get(next.value);
+      entries.push({ seed: next.value, ...(result && { here: { result } }) });
+      if (result !== undefined) continue;
+      startedCount++;
+      return entries.at(-1);
+    }
+    return undefined;
+  };
+  const report = (entry: Entry<Failure>, result: SwarmResult): void => {
+    if (entry.isReported !== true || !result.passed) onResult(result);
+    entry.isReported = true;
+  };
+  const feedWorkers = (): void => {
+    for (let entry; workers.hasRoom && (entry = takeFresh()) !== undefined;) void runInWorker(entry);
+  };
+  const runInWorker = async (entry: Entry<Failure>): Promise<void> => {
+    const result = await workers.run(entry.seed);
+    if (isOver || entry.here !== undefined) return;
+    entry.inWorker = result;
+    if (result?.passed === true) report(entry, result);
+    else suspects.push(entry);
+  };
+
+  const firstUndecided = (): Entry<Failure> | undefined => {
+    while (passOf(entries[passed]) !== undefined) passed++;
+    return entries[passed];
+  };
+
+  /** Returns the seed that this thread should run next, or undefined if the search is over. */
+  const choose = (): Entry<Failure> | undefined => {
+    if (trustsWorkers && !workers.isUsable) {
+      // The passes that the workers have delivered cannot be trusted either.
+      for (const each of entries) each.inWorker = null;
+      [passed, trustsWorkers] = [0, false];
+    }
+    const earliest = firstUndecided();
+    if (earliest?.here !== undefined) return undefined;
+    if (passed < saved.length) return earliest;
+    const failedAt = isClosed ? entries.findIndex(({ here }) => here?.failure !== undefined) : -1;
+    suspects = suspects.filter(
+      (each) => each.here === undefined && (failedAt < 0 || entries.indexOf(each) < failedAt),
+    );
+    const [suspect] = suspects.sort((a, b) => entries.indexOf(a) - entries.indexOf(b));
+    return suspect ?? takeFresh() ?? firstUndecided();
+  };
+
+  let isTimedOut = false;
+  for (let entry = choose(); entry !== undefined; entry = choose()) {
+    // A test runner that times out only stops waiting for the test.
+    isTimedOut = performance.now() - startMs > timeoutMs;
+    if (isTimedOut) break;
+    const isSaved = passed < saved.length;
+    if (reference !== undefined && !isClosed) {
+      workers.grow(saved.length + freshCount - entries.length, endMs - performance.now(), reference);
+      feedWorkers();
+    }
+    const outcome = (entry.here = await local.run(entry.seed)); // oxlint-disable-line no-await-in-loop
+    report(entry, outcome.result);
+    if (outcome.failure !== undefined) isClosed = true;
+    else if (entry.inWorker?.passed === false) workers.giveUpAt(entry.inWorker);
+    else if (!isSaved) reference ??= outcome.result;
+    // This receives the workers' results, and lets the test runner enforce its timeout.
+    await yieldToEventLoop(); // oxlint-disable-line no-await-in-loop
+  }
+  isOver = true;
+  return {
+    passes: entries.slice(0, passed).flatMap((entry) => passOf(entry) ?? []),
+    failure: entries[passed]?.here?.failure,
+    isTimedOut,
+  };
+}
+
+function passOf<Failure>(entry: Entry<Failure> | undefined): SwarmResult | undefined {
+  if (entry?.here !== undefined) return entry.here.failure === undefined ? entry.here.result : undefined;
+  return entry?.inWorker?.passed === true ? entry.inWorker : undefined;
+}

@@ -1,0 +1,132 @@
+/** Executes a swarm's runs. A run counts as failed if it throws, times out or kills its thread. */
+import { type RunRequest, runScenario } from '../run/run.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
+import {
+  brokenResult,
+  canary,
+  resultOf,
+  shortDurationMs,
+  type SwarmResult,
+  type SwarmRun,
+  type Timing,
+} from '../search/swarm.ts';
+import type { RunOptions } from '../trace/run_info.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { verbatim } from '../base/message.ts';
+import { createViolation } from '../trace/violation.ts';
+import { layoutOf } from '../run/scenario/layout.ts';
+import { locate } from '../run/world/location.ts';
+import { explainModuleState, notReproducible } from './confirm.ts';
+import {
+  describeError,
+  PoolThread,
+  type RunOutcome,
+  type RunSettings,
+  type Runner,
+  type SeedJob,
+} from './worker_pool.ts';
+
+/** A runner with its own worker thread, which confirms each new kind of failure in another thread. */
+export class ConfirmingRunner implements Runner {
+  private readonly thread = new PoolThread();
+  /** The failures that have recurred in a new thread, by scenario and signature. */
+  private readonly confirmed = new Set<string>();
+
+  /**
+   * Executes a run. If it fails in a way that has not been confirmed yet, repeats it in a new thread. If the
+   * failure does not recur there, then an earlier run of this thread caused it, or the scenario is not
+   * deterministic.
+   */
+  async run(job: SeedJob, limitMs: number): Promise<RunOutcome> {
+    const { run } = job;
+    const first = await this.thread.run(job, limitMs);
+    if (first.kind === 'lost' || first.result.passed || run.canary) return first;
+    const key = failureKey(first.result);
+    if (this.confirmed.has(key)) return first;
+    // Keep the first thread, because a new one needs many runs to become as fast.
+    const fresh = new PoolThread();
+    const second = await fresh.run(job, limitMs);
+    await fresh.stop();
+    if (second.kind === 'lost') return second;
+    if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
+      this.confirmed.add(key);
+      return first;
+    }
+    await this.stop();
+    return {
+      kind: 'result',
+      result: brokenResult(run, first.result, notReproducible(run.seed), {
+        wallMs: first.result.wallMs,
+        endedMs: 0,
+      }),
+    };
+  }
+
+  stop(): Promise<void> {
+    return this.thread.stop();
+  }
+}
+
+function failureKey({ scenario, failures }: SwarmResult): string {
+  return `${scenario} ${failures[0]?.signature ?? ''}`;
+}
+
+/** Executes one run. An exception becomes a failed result. The caller fills in `endedMs`. */
+export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): SwarmResult {
+  const request = requestFor(run, scenario, settings);
+  const startMs = performance.now();
+  const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
+  try {
+    return resultOf(explainModuleState(request, runScenario(request)), run.canary, timing());
+  } catch (error) {
+    const lines = error instanceof Error ? stackFrames(error) : [];
+    // Only the user's code has lines that stay the same from one build of detcd to the next.
+    const place = error instanceof UsageError ? locate(error.stack) : {};
+    const broken = createViolation('run/no-exception', verbatim(describeError(error)), 0, {
+      ...place,
+      details: lines.map(verbatim),
+    });
+    return brokenResult(run, optionsFor(run, scenario, settings), broken, timing(), originOf(lines));
+  }
+}
+
+/** A canary ignores the campaign's settings, so that it is the same run in every swarm. */
+function requestFor(
+  { seed, canary: isCanary, isShort }: SwarmRun,
+  scenario: CompleteScenario,
+  settings: RunSettings,
+): RunRequest {
+  if (isCanary) return { scenario, seed, bugs: [canary.bug] };
+  return {
+    scenario,
+    seed,
+    ...settings,
+    ...(isShort && { durationMs: shortDurationMs(scenario.durationMs) }),
+  };
+}
+
+/** Returns the options of a run that did not finish, and so recorded none. */
+export function optionsFor(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): RunOptions {
+  const request = requestFor(run, scenario, settings);
+  return {
+    members: request.members ?? layoutOf(scenario).primary.members.length,
+    clients: request.clients ?? scenario.clients,
+    durationMs: request.durationMs ?? scenario.durationMs,
+    bugs: request.bugs ?? [],
+    ...(request.etcd !== undefined && { etcd: request.etcd }),
+  };
+}
+
+/** The function that threw. Unlike a line of the bundle, its name is the same in the next build. */
+function originOf(frames: readonly string[]): string | undefined {
+  const names = frames.flatMap((frame) => /^at (.+) \(/.exec(frame)?.[1] ?? []);
+  return names.find((name) => !/^(?:assert|unreachable)/.test(name));
+}
+
+/** Function names without folders, which differ between machines. */
+function stackFrames(error: Error): string[] {
+  return (error.stack ?? '')
+    .split('\n')
+    .filter((line) => /^\s+at /.test(line))
+    .map((line) => line.trim().replace(/\((?:file:\/\/)?.*[\\/]([^\\/]+)\)$/, '($1)'));
+}

@@ -1,0 +1,46 @@
+/** The shell commands that reproduce a run. */
+import { shellQuote } from '../../core/host/printing.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+import { durationText } from '../base/format_values.ts';
+
+/** The paths that a command needs but a trace does not record, as the user wrote them. */
+export interface CommandPaths {
+  /** The imported data directories, if any. */
+  readonly imported?: readonly string[];
+  /** The path of the scenario's file. */
+  readonly scenario?: string;
+}
+
+/** Returns the command that reproduces a run from its scenario and seed. */
+export function reproduceCommand(
+  info: Pick<RunInfo, 'scenario' | 'seed' | 'options'>,
+  paths: CommandPaths = {},
+): string {
+  const { seed, options } = info;
+  const scenario = shellQuote(paths.scenario ?? info.scenario);
+  const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
+  const clients = options.clients > 0 ? `--clients ${options.clients} ` : '';
+  const etcd = options.etcd === undefined ? '' : ` --etcd ${shellQuote(options.etcd)}`;
+  const sizes = `${clients}--duration ${durationText(options.durationMs)}${bug}${etcd}`;
+  if (options.imported === undefined)
+    return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
+  return `npx detcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
+}
+
+/**
+ * Returns the command that replays a trace. Shrunk, forked and guided runs need it, because the scenario and
+ * seed do not determine their faults.
+ */
+export function replayCommand(
+  trace: string,
+  { options }: Pick<RunInfo, 'options'>,
+  paths: CommandPaths = {},
+): string {
+  const line = `npx detcd replay ${shellQuote(trace)}`;
+  // A trace records the name of the scenario's file, but not its path.
+  const scenario =
+    options.source === undefined ? '' : ` --scenario ${shellQuote(paths.scenario ?? options.source.file)}`;
+  if (options.imported === undefined) return line + scenario;
+  const directories = paths.imported?.map(shellQuote) ?? ['DIR...'];
+  return `${line}${scenario} --import ${directories.join(' ')}`;
+}

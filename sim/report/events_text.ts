@@ -1,0 +1,39 @@
+/** Formats a trace's events and faults for the terminal. */
+import { warningLines } from './warnings.ts';
+import { type ScheduledFault } from '../faults/schedule.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { firstDifference } from '../trace/trace.ts';
+import { describeEvent, describeTimeAndLane } from '../trace/json_lines.ts';
+import { argument, Kind } from '../trace/kinds.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
+
+/** Describes the first event at which two runs diverge, and lists the warnings, which may name the cause. */
+export function differenceLines(recorded: RunFile, replayed: RunFile): string[] {
+  const eventAt = (file: RunFile, row: number): string =>
+    row < file.trace.length ? describeEvent(file, row) : 'ends here';
+  // Prefix digests cover only string ids, so the strings themselves may differ at an earlier event.
+  const divergence = firstDifference(recorded.trace, replayed.trace);
+  let at = 0;
+  while (at < divergence && eventAt(recorded, at) === eventAt(replayed, at)) at++;
+  return [
+    `first difference at event ${at}:`,
+    `  recorded  ${eventAt(recorded, at)}`,
+    `  replayed  ${eventAt(replayed, at)}`,
+    ...warningLines(replayed.info),
+  ];
+}
+
+/** Formats one event for the terminal. A fault is shown as its description instead of its JSON. */
+export function formatEvent(file: RunFile, index: number): string {
+  const { trace, info } = file;
+  const line = describeEvent(file, index);
+  if (trace.kinds[index] !== Kind.fault) return line;
+  const action = builtInFaults.actionIn(trace.text(index, argument('fault', 'text')));
+  if (action === null) return line;
+  return `${describeTimeAndLane(file, index)}: ${builtInFaults.describe(action, info).message}`;
+}
+
+export function formatScheduledFault(fault: ScheduledFault, info: RunInfo): string {
+  return builtInFaults.describeTimed(fault, info).message;
+}

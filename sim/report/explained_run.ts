@@ -1,0 +1,57 @@
+/** Explains a failing run for its report, with excerpts from the user's files and without credentials. */
+import { explainRun, type ExplainOptions } from '../explain/explain.ts';
+import type { RunRequest } from '../run/run.ts';
+import type { AnyService } from '../run/scenario/service.ts';
+import { readProjectFile } from '../runtimes/node/project_paths.ts';
+import type { ShrinkResult } from '../search/shrink.ts';
+import { faultsOf } from '../faults/registry.ts';
+import { countEpisodes } from '../explain/faults.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { withoutCredentials } from '../files/run_files.ts';
+import { formatKnobs } from '../base/format_values.ts';
+import { describeControlRun } from '../search/shrunk_steps.ts';
+import type { RunInfo } from '../trace/run_info.ts';
+
+/**
+ * Returns the run with its explanation, if it has a violation. Under a debugger nothing is replayed, so that a
+ * breakpoint is hit only once.
+ */
+export function explained(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
+  if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined) return file;
+  return redacted(request, explainRun(request, file, { readSource: readProjectFile, ...options }));
+}
+
+/** Returns the run without credentials, including those in the environments of its machines. */
+export function redacted({ scenario }: RunRequest, file: RunFile): RunFile {
+  return withoutCredentials(file, environmentsOf(scenario.machines));
+}
+
+function environmentsOf(services: Readonly<Record<string, AnyService>>): object[] {
+  return Object.values(services).flatMap(({ env = {}, parts = {} }) => [env, ...environmentsOf(parts)]);
+}
+
+/** Like `explained`, for the result of shrinking the run of `request`. */
+export function explainedShrunk(
+  request: RunRequest,
+  shrunk: ShrinkResult,
+  options: ExplainOptions = {},
+): RunFile {
+  const { scenario } = request;
+  const faultsBefore = countEpisodes(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
+  return explained(request, shrunk.file, {
+    shrunk: { faultsBefore, isMinimal: shrunk.exhausted },
+    ...options,
+  });
+}
+
+/** States what a shrunk run needs besides its steps, and what its control run without any fault showed. */
+export function describeShrinking({ input, options, explanation }: RunInfo, shrunk: ShrinkResult): string[] {
+  const knobs = formatKnobs(options.knobs);
+  // With one fault, the explanation's passing run is the control run.
+  const isKnown = explanation?.faults.length === (explanation?.passing === undefined ? 0 : 1);
+  return [
+    ...(input === undefined ? [] : [`Input: ${input}`]),
+    ...(knobs === '' ? [] : [`Knobs: ${knobs}`]),
+    ...(isKnown ? [] : [describeControlRun(shrunk)]),
+  ];
+}

@@ -1,0 +1,77 @@
+/** Shrinks and explains the failing seed of a `simTest`, and writes its report. */
+import { pathToFileURL } from 'node:url';
+import { UsageError } from '../base/usage_error.ts';
+import type { RunRequest } from '../run/run.ts';
+import { shrink, ShrinkError, type ShrinkOptions } from '../search/shrink.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { describeShrinking, explained, explainedShrunk } from './explained_run.ts';
+import { detailsBesides, formatExplanation } from './explanation_text.ts';
+import { plural } from './format.ts';
+import { writeRunFiles } from '../files/run_files.ts';
+
+/** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
+export const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
+
+/** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
+export function explainFailure(
+  request: RunRequest,
+  file: RunFile,
+  options: ShrinkOptions,
+  test: string,
+  directory: string,
+): string[] {
+  const {
+    violations: [violation],
+    checks,
+  } = file.info.verdict;
+  if (violation === undefined) {
+    const inconclusive = checks.filter(({ status }) => status === 'violated' || status === 'unknown');
+    return [
+      ...inconclusive.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
+      writeTimeline(file, directory),
+    ];
+  }
+  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, options, test);
+  // The message describes the run that the report shows.
+  const { explanation, verdict } = shrunk.file.info;
+  const shown = verdict.violations[0] ?? violation;
+  const { id, message, location } = shown;
+  return [
+    `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
+    ...detailsBesides(shown, explanation),
+    '',
+    ...(explanation === undefined ? [] : formatExplanation(explanation)),
+    ...shrunk.lines,
+    writeTimeline(shrunk.file, directory),
+  ];
+}
+
+function shrinkFailure(
+  request: RunRequest,
+  original: RunFile,
+  options: ShrinkOptions,
+  test: string,
+): { file: RunFile; lines: string[] } {
+  try {
+    const shrunk = shrink(request, { ...options, original });
+    const file = explainedShrunk(request, shrunk, { test });
+    const lines = describeShrinking(file.info, shrunk);
+    if (!shrunk.exhausted)
+      lines.push(
+        `Shrinking stopped after ${plural(options.attempts, 'attempt')}. More \`shrinkAttempts\` may shrink it further.`,
+      );
+    return { file, lines };
+  } catch (error) {
+    // The violation matters more than what went wrong with a smaller run.
+    if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
+    return {
+      file: explained(request, original, { test }),
+      lines: [`It could not be shrunk: ${error.message}`],
+    };
+  }
+}
+
+function writeTimeline(file: RunFile, directory: string): string {
+  const { trace, report } = writeRunFiles(directory, file);
+  return `report: ${pathToFileURL(report ?? trace).href}`;
+}

@@ -1,0 +1,141 @@
+/** Formatting of numbers, times and colours for terminals, HTML escaping, and progress lines on stderr. */
+import { printable } from '../../core/base/bytes.ts';
+import { colourCode, rewriteLine } from '../../core/host/printing.ts';
+import type { Violation } from '../trace/violation.ts';
+import { grouped } from '../base/format_values.ts';
+
+/** Nanoseconds as seconds with milliseconds: `12.345 s`. */
+export function seconds(ns: number): string {
+  return `${(ns / 1e9).toFixed(3)} s`;
+}
+
+export function plural(count: number, one: string, many = `${one}s`): string {
+  return `${grouped(count)} ${count === 1 ? one : many}`;
+}
+
+const codes = { bold: '1', dim: '2', red: '31', green: '32', yellow: '33' } as const;
+export type Style = (text: string, style: keyof typeof codes) => string;
+
+/**
+ * Returns a style function that adds colours only on a terminal, and only without NO_COLOR
+ * (https://no-color.org).
+ */
+export function styleFor(stream: { readonly isTTY?: boolean }): Style {
+  const on = stream.isTTY === true && process.env['NO_COLOR'] === undefined;
+  return (text, style) => (on ? colourCode(codes[style]) + text + colourCode('0') : text);
+}
+
+/**
+ * Wraps text at spaces to `width` columns, and indents every line. Control characters are escaped, so that a
+ * newline in a key or value cannot forge a line of detcd's output.
+ */
+export function wrapped(text: string, indent: string, width = 100): string {
+  const lines: string[] = [];
+  let line = '';
+  for (const word of printable(text).split(' ')) {
+    if (line.length > 0 && indent.length + line.length + 1 + word.length > width) {
+      lines.push(line);
+      line = word;
+    } else {
+      line = line.length === 0 ? word : `${line} ${word}`;
+    }
+  }
+  lines.push(line);
+  return lines.map((part) => indent + part).join('\n');
+}
+
+/** `45 s`, `3 min 20 s`, `2 h 5 min`. */
+export function formatElapsed(ms: number): string {
+  const whole = Math.round(ms / 1000);
+  if (whole < 60) return `${whole} s`;
+  const minutes = Math.floor(whole / 60);
+  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
+  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** `two leaders in term 4 (election.ts:12)` */
+export function locatedMessage({ message, location }: Pick<Violation, 'message' | 'location'>): string {
+  return location === undefined ? message : `${message} (${location.file}:${location.line})`;
+}
+
+/** Like `locatedMessage`, prefixed with the property's id. */
+export function formatViolation(violation: Pick<Violation, 'id' | 'message' | 'location'>): string {
+  return `${violation.id}: ${locatedMessage(violation)}`;
+}
+
+export function escapeHtml(text: string): string {
+  return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
+}
+
+const redrawMs = 80;
+
+/** A progress bar for one run, on stderr. It prints nothing if stderr is not a terminal. */
+export class Progress {
+  private readonly on: boolean;
+  private readonly label: string;
+  private drawnAtMs = 0;
+
+  constructor(label: string, on: boolean) {
+    this.label = label;
+    this.on = on && process.stderr.isTTY;
+  }
+
+  update(nowNs: number, endNs: number): void {
+    if (!this.on) return;
+    const nowMs = performance.now();
+    if (nowMs - this.drawnAtMs < redrawMs) return;
+    this.drawnAtMs = nowMs;
+    const width = 24;
+    const filled = Math.min(width, Math.round((nowNs / endNs) * width));
+    const bar = '█'.repeat(filled) + '░'.repeat(width - filled);
+    rewriteLine(`${this.label}  ${bar}  ${seconds(nowNs)} of ${seconds(endNs)} virtual `);
+  }
+
+  clear(): void {
+    if (this.on) rewriteLine('');
+  }
+}
+
+/**
+ * A search's wall-time limit, with a progress line on stderr. It prints nothing if stderr is not a terminal.
+ */
+export class Budget {
+  private readonly startMs = performance.now();
+  private readonly limitMs: number;
+  private readonly label: string;
+  private readonly on: boolean;
+  private drawnAtMs = -Infinity;
+
+  constructor(limitMs: number, label: string, on: boolean) {
+    this.limitMs = limitMs;
+    this.label = label;
+    this.on = on && process.stderr.isTTY;
+  }
+
+  get elapsedMs(): number {
+    return performance.now() - this.startMs;
+  }
+
+  get hasTimeLeft(): boolean {
+    return this.elapsedMs < this.limitMs;
+  }
+
+  show(text: string): void {
+    if (!this.on) return;
+    const nowMs = performance.now();
+    if (nowMs - this.drawnAtMs < redrawMs) return;
+    this.drawnAtMs = nowMs;
+    const leftMs = Math.max(0, this.limitMs - this.elapsedMs);
+    const left = leftMs === Infinity ? '' : `, ${Math.ceil(leftMs / 1000)} s left`;
+    rewriteLine(`${this.label}  ${text}${left}`);
+  }
+
+  clear(): void {
+    if (this.on) rewriteLine('');
+  }
+}
+
+/** Turns a test's name into a part of a file name. */
+export function slugOf(name: string): string {
+  return (name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test']).join('-').slice(0, 80);
+}

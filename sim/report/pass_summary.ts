@@ -1,0 +1,28 @@
+/** The line that says what a passing test did. */
+import { alwaysEmptySources } from '../run/verdict/earned_pass.ts';
+import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
+import { grouped } from '../base/format_values.ts';
+import { plural } from './format.ts';
+
+/** Returns a line such as `1,204 operations, 31 faults (crash 20, pause 11), 2 of 3 goals reached`. */
+export function summarizePass(results: readonly SwarmResult[]): string {
+  const activities = activitiesOf(results);
+  const families = new Map<string, number>();
+  for (const [family, count] of activities.flatMap(({ faults }) => Object.entries(faults)))
+    families.set(family, (families.get(family) ?? 0) + count);
+  const faults = [...families.values()].reduce((sum, count) => sum + count, 0);
+  const byFamily = [...families]
+    .sort(([a, x], [b, y]) => y - x || (a < b ? -1 : 1))
+    .map(([family, count]) => `${family} ${grouped(count)}`);
+  const countGoals = (of: (result: SwarmResult) => readonly string[]): number =>
+    new Set(results.flatMap((result) => of(result).map((goal) => `${result.scenario} ${goal}`))).size;
+  const goals = countGoals(({ reached, missed }) => [...reached, ...missed]);
+  const operations = results.reduce((sum, result) => sum + result.operations, 0);
+  const empty = alwaysEmptySources(activities);
+  const parts = [
+    plural(operations, 'operation'),
+    faults === 0 ? 'no faults' : `${plural(faults, 'fault')} (${byFamily.join(', ')})`,
+    ...(goals === 0 ? [] : [`${countGoals(({ reached }) => reached)} of ${plural(goals, 'goal')} reached`]),
+  ];
+  return parts.join(', ') + (empty.length === 0 ? '' : `; always empty: ${empty.join(', ')}`);
+}

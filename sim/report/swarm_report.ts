@@ -1,0 +1,489 @@
+/**
+ * Merges the results of a campaign's shards, and formats them as text, JSON or HTML. It uses no Node.js API,
+ * because the viewer shows the same numbers.
+ */
+import { failpointSites } from '../../core/server/config.ts';
+import {
+  type FailureGroup,
+  type GoalTally,
+  failureReasons,
+  type ScenarioTally,
+  type SwarmResult,
+  type SwarmTally,
+  tally,
+  unearnedReasons,
+} from '../search/swarm.ts';
+import { grouped } from '../base/format_values.ts';
+import { exitCodes } from './exit_codes.ts';
+import { escapeHtml, formatElapsed, locatedMessage, plural, type Style, wrapped } from './format.ts';
+import { summarizePass } from './pass_summary.ts';
+import { formatVerdict } from './verdict.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { reproduceCommand } from './command_lines.ts';
+import type { ResultsFile, SessionSource } from '../search/swarm_results.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import { printable } from '../../core/base/bytes.ts';
+import type { Explanation } from '../trace/explanation.ts';
+import { formatExplanation } from './explanation_text.ts';
+
+/** The merged results of one campaign. */
+interface CampaignResults {
+  readonly build: string;
+  readonly counted: SwarmTally;
+  readonly goalRuns: number;
+  /** The reasons why the swarm failed. Empty if nothing failed. */
+  readonly reasons: readonly StructuredMessage[];
+  /**
+   * Descriptions of the shards and runs that have no results yet. They make a swarm without failures
+   * inconclusive.
+   */
+  readonly missing: readonly string[];
+  /** The reasons why a swarm without failures has not earned a pass. */
+  readonly inconclusive: ReturnType<typeof unearnedReasons>;
+  /** The sum over all files, as if the shards had run at the same time. */
+  readonly seedsPerMinute: number;
+  readonly elapsedMs: number;
+  readonly files: readonly string[];
+  readonly sources: Readonly<Record<string, SessionSource>>;
+}
+
+/**
+ * Merges results files. With `checkGoals`, an unreached goal fails the swarm. With `allShards`, absent shards
+ * count as missing. Throws UsageError if the files come from different builds or different scenario files.
+ */
+export function collect(
+  files: readonly ResultsFile[],
+  { checkGoals = true, allShards = false } = {},
+): CampaignResults {
+  const builds = new Map<string, string>();
+  const sources: Record<string, SessionSource> = {};
+  let goalRuns = 0;
+  for (const { path, sessions } of files) {
+    for (const session of sessions) {
+      builds.set(session.build, path);
+      if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
+      for (const [name, source] of Object.entries(session.sources)) {
+        const known = sources[name];
+        if (known !== undefined && known.crc32c !== source.crc32c) {
+          throw new UsageError(
+            `${path}: the scenario file of ${name} has changed since the earlier results (crc32c ${source.crc32c}, not ${known.crc32c}).`,
+          );
+        }
+        sources[name] = source;
+      }
+    }
+  }
+  if (builds.size > 1) {
+    const each = [...builds].map(([build, path]) => `${build} (${path})`).join(', ');
+    throw new UsageError(`expected all results to come from one build of detcd, but they come from ${each}.`);
+  }
+  const counted = tally(files.flatMap(({ results }) => results));
+  const reasons = failureReasons(counted, goalRuns);
+  return {
+    build: [...builds.keys()][0] ?? '',
+    counted,
+    goalRuns,
+    reasons,
+    inconclusive: reasons.length > 0 ? [] : unearnedReasons(counted, checkGoals ? 'test' : 'sample'),
+    missing: missingParts(files, allShards),
+    seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
+    elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
+    files: files.map(({ path }) => path),
+    sources,
+  };
+}
+
+/** Returns 0 if the swarm passed, 1 if it failed, and 3 if it is inconclusive. */
+export function exitCodeOf({
+  reasons,
+  missing,
+  inconclusive,
+}: Pick<CampaignResults, 'reasons' | 'missing' | 'inconclusive'>): number {
+  if (reasons.length > 0) return exitCodes.failed;
+  return missing.length + inconclusive.length > 0 ? exitCodes.inconclusive : exitCodes.passed;
+}
+
+function perMinute({ results, elapsedMs }: ResultsFile): number {
+  return elapsedMs === 0 ? 0 : (results.length * 60_000) / elapsedMs;
+}
+
+/** Returns the command that reproduces a run. */
+function commandFor(
+  { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
+  sources: CampaignResults['sources'],
+): string {
+  const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
+  const path = sources[scenario]?.path;
+  return reproduceCommand({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
+}
+
+/** Describes the missing parts of a campaign: shards without a file, and shards that stopped early. */
+function missingParts(files: readonly ResultsFile[], allShards: boolean): string[] {
+  return [...(allShards ? missingShards(files) : []), ...files.flatMap(unfinished)];
+}
+
+function missingShards(files: readonly ResultsFile[]): string[] {
+  const byCount = new Map<number, Set<number>>();
+  for (const { number, count } of files.flatMap(({ sessions }) => sessions.map(({ shard }) => shard)))
+    byCount.set(count, (byCount.get(count) ?? new Set()).add(number));
+  return [...byCount].flatMap(([count, found]) =>
+    Array.from({ length: count }, (_, at) => at + 1)
+      .filter((number) => !found.has(number))
+      .map((number) => `shard ${number}/${count}`),
+  );
+}
+
+function unfinished({ path, sessions, results }: ResultsFile): string[] {
+  const planned = sessions.at(-1)?.runs ?? 0;
+  const missing = planned - results.length;
+  return missing > 0 ? [`${grouped(missing)} of ${grouped(planned)} runs of ${path}`] : [];
+}
+
+/** The output of `detcd report --json` and `detcd swarm --json`. */
+export function reportJson(collected: CampaignResults) {
+  const { counted, reasons, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
+  return {
+    build,
+    passed: reasons.length + collected.inconclusive.length === 0,
+    reasons,
+    inconclusive: collected.inconclusive,
+    missing,
+    files,
+    runs: counted.runs,
+    failedRuns: counted.failedRuns,
+    elapsedMs,
+    seedsPerMinute: Math.round(seedsPerMinute),
+    virtualNs: counted.virtualNs,
+    traceEvents: counted.traceEvents,
+    goalRuns,
+    canary: counted.canary,
+    scenarios: counted.scenarios,
+    failures: counted.groups.map(({ example, runs }) => ({
+      ...example,
+      runs: runs.map((run) => ({
+        scenario: run.scenario,
+        seed: run.seed,
+        digest: run.digest,
+        reproduce: commandFor(run, sources),
+      })),
+    })),
+    faults: counted.faults,
+    failpoints: counted.failpoints,
+    failpointsNeverArmed: failpointSites.filter((site) => counted.failpoints[site] === undefined),
+    disagreements: counted.disagreements,
+  };
+}
+
+const groupsShown = 20;
+const linesShown = 3;
+
+/**
+ * Formats the terminal report of `detcd swarm` and `detcd report`. It ends with the verdict and, if a run
+ * failed, the command that reproduces it.
+ */
+export function formatSwarmReport(
+  collected: CampaignResults,
+  style: Style,
+  explanation?: Explanation,
+): string {
+  const { counted, sources } = collected;
+  const out = table(counted.scenarios, style);
+  out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
+  if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
+  if (explanation !== undefined) {
+    const title = style(
+      printable(`${explanation.test} seed ${explanation.seed}: ${explanation.violation.id}`),
+      'bold',
+    );
+    out.push('', title, ...formatExplanation(explanation).map((line) => `  ${line}`));
+  }
+  out.push('', ...verdictLines(collected, style));
+  const firstFailure = counted.groups[0]?.runs[0];
+  if (firstFailure !== undefined) out.push(`  reproduce   ${commandFor(firstFailure, sources)}`);
+  return out.join('\n');
+}
+
+/** Describes what keeps a swarm without failures from passing. */
+function doubts({ missing, inconclusive }: CampaignResults): string[] {
+  return [
+    ...(missing.length === 0 ? [] : [`missing: ${missing.join(', ')}`]),
+    ...inconclusive.map(({ scenario, id, message }) =>
+      scenario === undefined ? message : `${scenario}: ${id}: ${message}`,
+    ),
+  ];
+}
+
+function verdictLines(collected: CampaignResults, style: Style): string[] {
+  const { reasons, counted } = collected;
+  const [first, ...others] = reasons;
+  // There can be a reason for each missed goal, so the others go above the verdict.
+  if (first !== undefined)
+    return [
+      ...others.map(({ message }) => wrapped(message, '  ')),
+      formatVerdict('failed', first.message, style),
+    ];
+  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  const open = doubts(collected);
+  if (open.length === 0)
+    return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
+  const unearned = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
+  const reason = unearned === '' ? held : `${held}, but not exercised: ${unearned}`;
+  return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
+}
+
+/** Formats the scenario table. The first column is left-aligned, and the others are right-aligned. */
+function table(scenarios: readonly ScenarioTally[], style: Style): string[] {
+  const rows = [
+    ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'],
+    ...scenarios.map(scenarioRow),
+  ];
+  const widths = (rows[0] as string[]).map((_, at) =>
+    Math.max(...rows.map((row) => (row[at] as string).length)),
+  );
+  return rows.map((row, number) => {
+    const cells = row.map((cell, at) => {
+      const width = widths[at] as number;
+      return at === 0 ? cell.padEnd(width) : cell.padStart(width);
+    });
+    const line = `  ${cells.join('  ')}`;
+    if (number === 0) return style(line, 'dim');
+    return (scenarios[number - 1]?.failedRuns ?? 0) > 0 ? style(line, 'red') : line;
+  });
+}
+
+/** Speeds are per thread. */
+function scenarioRow(counted: ScenarioTally): string[] {
+  const { scenario, runs, failedRuns, virtualNs, traceEvents, goals } = counted;
+  const wallMs = Math.max(1, counted.wallMs);
+  return [
+    scenario,
+    grouped(runs),
+    grouped(failedRuns),
+    grouped(Math.round((runs * 60_000) / wallMs)),
+    formatElapsed(virtualNs / 1e6),
+    grouped(Math.round(virtualNs / 1e6 / wallMs)),
+    grouped(Math.round((traceEvents * 1000) / wallMs)),
+    `${goals.filter(({ reached }) => reached > 0).length}/${goals.length}`,
+  ];
+}
+
+function failureLines(collected: CampaignResults, style: Style): string[] {
+  const { groups } = collected.counted;
+  const out = [style(`failures, in ${plural(groups.length, 'group')}`, 'bold')];
+  for (const group of groups.slice(0, groupsShown)) out.push('', ...groupLines(group, collected, style));
+  if (groups.length > groupsShown) {
+    out.push('', `  and ${plural(groups.length - groupsShown, 'more group')}; --json has all of them`);
+  }
+  return out;
+}
+
+/**
+ * Returns a few messages that differ from the example's. One signature can cover several bugs, such as the
+ * strings that one check returns, or rejections that have no stack.
+ */
+function otherMessages({ example, runs }: FailureGroup): string[] {
+  const messages = new Set(runs.flatMap(({ failures }) => failures[0]?.message ?? []));
+  messages.delete(example.message);
+  return [...messages].slice(0, linesShown);
+}
+
+function groupLines(group: FailureGroup, { sources }: CampaignResults, style: Style): string[] {
+  const { example, runs } = group;
+  const shown = runs.slice(0, linesShown).map((run) => `    ${commandFor(run, sources)}`);
+  const more = runs.length - shown.length;
+  return [
+    style(`  ${plural(runs.length, 'run')}: ${example.id}`, 'red'),
+    wrapped(locatedMessage(example), '    '),
+    ...example.details.slice(0, linesShown).map((line) => style(wrapped(line.message, '      '), 'dim')),
+    ...(example.details.length > linesShown ? [style('      ...', 'dim')] : []),
+    ...otherMessages(group).map((message) => wrapped(`also: ${message}`, '    ')),
+    ...shown,
+    ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
+  ];
+}
+
+const seedsShown = 12;
+
+function seedList(runs: FailureGroup['runs']): string {
+  const names = runs.slice(0, seedsShown).map(({ scenario, seed }) => `${scenario} ${seed}`);
+  return names.join(', ') + (runs.length > seedsShown ? ', ...' : '');
+}
+
+function goalLines({ counted, goalRuns }: CampaignResults, style: Style): string[] {
+  const goals = counted.scenarios.flatMap(({ scenario, goals: own }) =>
+    own.map((goal) => ({ scenario, ...goal })),
+  );
+  if (goals.length === 0) return [];
+  const never = goals.filter(({ reached }) => reached === 0);
+  const unreached = never.filter(({ of }) => goalRuns > 0 && of >= goalRuns);
+  const open = never.filter((goal) => !unreached.includes(goal));
+  const listed = open.length > openGoalsShown ? [] : open;
+  const line = ({ scenario, goal, of }: (typeof never)[number]): string =>
+    `              not in ${plural(of, 'run')} of ${scenario}: ${goal}`;
+  const why = goalRuns === 0 ? 'not checked here' : `checked once a scenario has ${goalRuns} runs`;
+  return [
+    `  goals       ${goals.length - never.length} of ${goals.length} reached at least once${open.length > 0 ? `; the others are ${why}` : ''}`,
+    ...unreached.map((goal) => style(line(goal), 'red')),
+    ...listed.map((goal) => style(line(goal), 'yellow')),
+  ];
+}
+
+/** If more unchecked goals than this were not reached, the report shows only their number. */
+const openGoalsShown = 5;
+
+const sitesShown = 8;
+
+function someOf(names: readonly string[]): string {
+  const more = names.length - sitesShown;
+  return names.slice(0, sitesShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+function canaryLines({ canary: { bug, runs, found } }: SwarmTally, style: Style): string[] {
+  if (runs === 0) return ['  canary      none'];
+  const line = `  canary      ${bug} was found in ${found} of ${plural(runs, 'run')}`;
+  return [found === 0 ? style(line, 'red') : line];
+}
+
+function numberLines({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string[] {
+  const { faults, failpoints, virtualNs } = counted;
+  const speed = `${grouped(Math.round(seedsPerMinute))} seeds/min`;
+  const out = [
+    `  took        ${formatElapsed(elapsedMs)}, ${speed}, ${formatElapsed(virtualNs / 1e6)} of virtual time`,
+  ];
+  const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
+  out.push(wrapped(`faults      ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
+  const sites = Object.entries(failpoints);
+  if (sites.length > 0) {
+    const fired = sites.filter(([, count]) => count > 0).length;
+    const silent = sites.filter(([, count]) => count === 0).map(([site]) => site);
+    const known = `${fired} of ${failpointSites.length} fired`;
+    const never = failpointSites.filter((site) => failpoints[site] === undefined);
+    const unfired = silent.length > 0 ? `; armed but never fired: ${someOf(silent)}` : '';
+    const unarmed = never.length > 0 ? `; never armed: ${someOf(never)}` : '';
+    const line = `failpoints  ${known}${unfired}${unarmed}`;
+    out.push(wrapped(line, '  ').replaceAll('\n  ', '\n              '));
+  }
+  return out;
+}
+
+const pageLinesShown = 10;
+
+const style = `
+:root { color-scheme: light dark; --line: #ddd; --soft: #f6f8fa; --dim: #666; --good: #1a7f37; --bad: #c62828; --warn: #9a6700; --bar: #c8dcf5; }
+@media (prefers-color-scheme: dark) {
+  :root { --line: #333; --soft: #1c2128; --dim: #999; --good: #57c26f; --bad: #ff7b72; --warn: #d9a53a; --bar: #25456b; }
+}
+body { font: 15px/1.5 system-ui, sans-serif; max-width: 75rem; margin: 2rem auto; padding: 0 1rem; }
+h1 { font-size: 1.4rem; } h2 { font-size: 1.15rem; margin-top: 2rem; } h3 { font-size: 1rem; margin-bottom: 0.25rem; }
+table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; }
+td, th { text-align: right; padding: 0.25rem 0.6rem; border-bottom: 1px solid var(--line); vertical-align: top; }
+td:first-child, th:first-child, .text td, .text th { text-align: left; }
+th { color: var(--dim); font-weight: 500; }
+pre { background: var(--soft); padding: 0.6rem; overflow-x: auto; }
+.good { color: var(--good); } .bad { color: var(--bad); font-weight: 600; } .warn { color: var(--warn); } .dim { color: var(--dim); }
+.bar { display: inline-block; height: 0.7rem; background: var(--bar); }
+.figures { display: flex; flex-wrap: wrap; gap: 1rem 2.5rem; } .figures b { display: block; font-size: 1.3rem; font-weight: 600; }`;
+
+/** Formats a swarm's results as a self-contained HTML page with light and dark themes. */
+export function swarmPage(collected: CampaignResults): string {
+  const { counted, build } = collected;
+  return `<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>detcd swarm</title>
+<style>${style}</style></head><body>
+<h1>detcd swarm <span class="dim">build ${escapeHtml(build)}</span></h1>
+${verdict(collected)}
+${figures(collected)}
+<h2>Scenarios</h2>
+${scenarioTable(counted.scenarios)}
+${counted.groups.length === 0 ? '' : `<h2>Failures</h2>\n${counted.groups.map((group) => failure(group, collected)).join('\n')}`}
+<h2>Goals</h2>
+${goalTable(collected)}
+<h2>Faults</h2>
+${countTable('kind of fault', counted.faults)}
+${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${countTable('failpoint', counted.failpoints)}`}
+</body></html>
+`;
+}
+
+function verdict(collected: CampaignResults): string {
+  const { reasons, counted } = collected;
+  const open = doubts(collected);
+  const held = `no violation in ${plural(counted.runs, 'run')}`;
+  if (reasons.length === 0 && open.length > 0)
+    return `<p class="warn">INCONCLUSIVE: ${held}; ${escapeHtml(open.join('; '))}</p>`;
+  if (reasons.length === 0) return `<p class="good">PASSED: ${held}</p>`;
+  return `<p class="bad">FAILED</p><ul>${reasons.map((reason) => `<li>${escapeHtml(reason.message)}</li>`).join('')}</ul>`;
+}
+
+function figures({ counted, seedsPerMinute, elapsedMs }: CampaignResults): string {
+  const { canary, goals } = {
+    canary: counted.canary,
+    goals: counted.scenarios.flatMap((each) => each.goals),
+  };
+  const canaryText = canary.runs === 0 ? 'none' : `${canary.found} of ${canary.runs}`;
+  const all: readonly (readonly [string, string])[] = [
+    ['runs', grouped(counted.runs)],
+    ['failed', grouped(counted.failedRuns)],
+    ['seeds per minute', grouped(Math.round(seedsPerMinute))],
+    ['wall time', formatElapsed(elapsedMs)],
+    ['virtual time', formatElapsed(counted.virtualNs / 1e6)],
+    ['goals reached', `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
+    [`canary found (${canary.bug})`, canaryText],
+  ];
+  const each = all.map(([name, value]) => `<span><b>${escapeHtml(value)}</b>${escapeHtml(name)}</span>`);
+  return `<p class="figures">${each.join('')}</p>`;
+}
+
+function scenarioTable(scenarios: readonly ScenarioTally[]): string {
+  const names = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'speedup', 'events/s', 'goals'];
+  const head = names.map((name) => `<th>${name}</th>`).join('');
+  const rows = scenarios.map((scenario) => {
+    const cells = scenarioRow(scenario).map((cell, at) => {
+      const bad = at === 2 && scenario.failedRuns > 0 ? ' class="bad"' : '';
+      return `<td${bad}>${escapeHtml(cell)}</td>`;
+    });
+    return `<tr>${cells.join('')}</tr>`;
+  });
+  return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are per thread.</p>`;
+}
+
+function failure(group: FailureGroup, { sources }: CampaignResults): string {
+  const { signature, example, runs } = group;
+  const others = otherMessages(group).map((message) => `<p>also: ${escapeHtml(message)}</p>`);
+  const lines = runs.slice(0, pageLinesShown).map((run) => commandFor(run, sources));
+  const more = runs.length - lines.length;
+  const why =
+    example.details.length === 0
+      ? ''
+      : `<pre>${escapeHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
+  return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapeHtml(example.id)}</h3>
+<p>${escapeHtml(locatedMessage(example))}</p>${why}${others.join('')}
+<pre>${escapeHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
+<p class="dim">${escapeHtml(signature)}</p></section>`;
+}
+
+function goalTable({ counted, goalRuns }: CampaignResults): string {
+  const rows = counted.scenarios.flatMap(({ scenario, goals }) =>
+    goals.map((goal) => goalRow(scenario, goal, goalRuns)),
+  );
+  if (rows.length === 0) return '<p class="dim">none</p>';
+  return `<table class="text"><tr><th>scenario</th><th>goal</th><th>reached in</th></tr>\n${rows.join('\n')}\n</table>`;
+}
+
+function goalRow(scenario: string, { goal, reached, of }: GoalTally, goalRuns: number): string {
+  const isChecked = goalRuns > 0 && of >= goalRuns;
+  const mark = reached > 0 ? 'good' : isChecked ? 'bad' : 'warn';
+  return `<tr><td>${escapeHtml(scenario)}</td><td>${escapeHtml(goal)}</td><td class="${mark}">${reached} of ${plural(of, 'run')}</td></tr>`;
+}
+
+function countTable(what: string, counts: Readonly<Record<string, number>>): string {
+  const rows = Object.entries(counts);
+  if (rows.length === 0) return '<p class="dim">none</p>';
+  const most = Math.max(1, ...rows.map(([, count]) => count));
+  const lines = rows.map(([name, count]) => {
+    const percent = Math.round((count * 100) / most);
+    const mark = count === 0 ? ' class="warn"' : '';
+    return `<tr><td>${escapeHtml(name)}</td><td${mark}>${grouped(count)}</td><td style="width: 60%"><span class="bar" style="width: ${percent}%"></span></td></tr>`;
+  });
+  return `<table class="text"><tr><th>${what}</th><th>times</th><th></th></tr>\n${lines.join('\n')}\n</table>`;
+}

@@ -1,0 +1,395 @@
+/**
+ * The only way in which faults enter a world.
+ *
+ *     validate -> applicable now? -> allowed by the disk policy? -> record -> trace -> apply
+ *
+ * A fault that is inapplicable or not allowed is not recorded, so a replay never sees it. A fault that is
+ * injected at an I/O boundary is recorded with that boundary as its trigger (see faults/trigger.ts).
+ */
+import { UsageError } from '../../base/input.ts';
+import type { Lane } from '../../base/lane.ts';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
+import type { Resolver } from '../../world/dns.ts';
+import type { TcpNetwork } from '../../world/tcp.ts';
+import type { LinkParameters, VirtualNetwork } from '../../world/network.ts';
+import type { AnyAction, AnyFaultType, DiskPolicy, FaultWorld } from '../../faults/fault.ts';
+import { referencesIn } from '../../faults/fields.ts';
+import { genericFaults, type ScheduledFault, type FaultAction } from '../../faults/schedule.ts';
+import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
+import { FaultRegistry } from '../../faults/registry.ts';
+import { boundaryOf, type FaultTrigger, triggerAt } from '../../faults/trigger.ts';
+import { siteOf } from '../../world/boundaries.ts';
+import { VirtualMachine } from './machine.ts';
+import type { NodeStatus } from './process.ts';
+import { ProcessMachine } from './process_machine.ts';
+import { tcpOf } from '../world/tcp_bridge.ts';
+import type { MachineGroup, World } from '../world/world.ts';
+
+/** How a service's instance takes part in fault injection. The generic faults need none of this. */
+export interface FaultHooks<Verbs = unknown> {
+  /** What the service's own faults receive as their first argument. */
+  readonly faultContext?: unknown;
+  /**
+   * Whether the service stands for a system that is not under test, as a stub does (default false). On its
+   * machines, the default nemesis then injects only the service's own faults, unless `nemesis.machines` names
+   * the service.
+   */
+  readonly exempt?: boolean;
+  /**
+   * Its current members and leader (default: the machines that boot, and the status that their processes
+   * set).
+   */
+  readonly groupView?: GroupView;
+  /** Limits the damage that disk faults may do (default: no limit). */
+  readonly diskPolicy?: DiskPolicy;
+  /**
+   * Whether the service tags its messages with raft's types, so that `only` can select them (default false).
+   */
+  readonly hasTypedMessages?: boolean;
+  /**
+   * The kinds of I/O boundary that its machines report besides the generic ones (default: none).
+   * @internal
+   */
+  readonly boundaryKinds?: readonly string[];
+  /**
+   * Whether to refuse a fault, whichever service it belongs to (default: never). The service should report why.
+   * @internal
+   */
+  vetoes?(action: AnyAction): boolean;
+  /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
+  verbs?(nemesis: Nemesis): Verbs;
+}
+
+interface RegisteredGroup extends MachineGroup {
+  readonly faults: readonly AnyFaultType[];
+  readonly hooks: FaultHooks;
+}
+
+const million = 1_000_000;
+const noDiskPolicy: DiskPolicy = {};
+
+/** Applies and records the faults of one run. */
+export class FaultInjector implements FaultWorld, NemesisHost {
+  /** The fault schedule so far. */
+  readonly record: ScheduledFault[] = [];
+  /** See `RunInfo.faultDescriptions`. */
+  readonly descriptions = new Map<string, string>();
+  readonly deferred: AnyAction[] = [];
+  readonly faults = new FaultRegistry();
+  readonly groups = new Map<string, GroupView>();
+  readonly randomFaults: RandomFault[] = [];
+  readonly lanes: readonly Lane[];
+  readonly endpoints: readonly number[];
+  readonly network: VirtualNetwork;
+  readonly tcp: TcpNetwork;
+  readonly resolver: Resolver;
+  readonly usualLinks: LinkParameters;
+  /**
+   * While true, scheduled faults are dropped. It is true until the workload's setup, if there is one, has
+   * ended. The shrinker could otherwise move faults into the setup.
+   */
+  isSuspended = false;
+  private readonly world: World;
+  private readonly services: RegisteredGroup[] = [];
+
+  constructor(world: World) {
+    this.world = world;
+    this.lanes = world.lanes;
+    this.endpoints = world.lanes.slice(1).map(({ id }) => id);
+    this.network = world.network;
+    this.tcp = tcpOf(world);
+    this.resolver = world.resolver;
+    this.usualLinks = world.links;
+  }
+
+  /** Adds a service. Throws UsageError if the kind of one of its faults is taken. */
+  register(group: MachineGroup, faults: readonly AnyFaultType[], hooks: FaultHooks): void {
+    this.faults.add({ kind: this.lanes[group.machines[0] ?? 0]?.service ?? group.name, faults });
+    this.services.push({ ...group, faults, hooks });
+    this.groups.set(group.name, hooks.groupView ?? this.defaultView(group));
+    for (const each of faults) {
+      if (each.draw === undefined) continue;
+      this.randomFaults.push({
+        group: group.name,
+        inject: (options) => {
+          const action = each.draw?.(hooks.faultContext, options) ?? null;
+          if (action !== null) this.apply(action);
+        },
+        heal: () => each.restores?.(hooks.faultContext).forEach((action) => this.apply(action)),
+      });
+    }
+  }
+
+  /** Creates a nemesis with the verbs of all services. Its `members` are this group's. */
+  createNemesis(groupName: string, streamLabel: string): Nemesis {
+    const group = this.groups.get(groupName);
+    if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
+    const nemesis = new Nemesis(this, group, this.world.random.fork(streamLabel));
+    const builtIn = new Set(Object.keys(nemesis));
+    for (const { name, hooks } of this.services) {
+      for (const [verb, method] of Object.entries(hooks.verbs?.(nemesis) ?? {})) {
+        if (verb in Nemesis.prototype || builtIn.has(verb))
+          throw new UsageError(`machines.${name}: the nemesis already has \`${verb}\`: rename that verb.`);
+        // Two groups of one service have the same verbs, and those of the nemesis' own group win.
+        if (name === groupName || !(verb in nemesis)) Object.assign(nemesis, { [verb]: method });
+      }
+    }
+    return nemesis;
+  }
+
+  // --- injecting
+
+  /** Applies and records a fault. Returns false if it is refused. Throws UsageError if it is invalid. */
+  apply(action: FaultAction | AnyAction): boolean {
+    this.faults.checkAction(action, this.lanes, action.kind);
+    this.checkTargets(action, action.kind);
+    return this.perform(action, true);
+  }
+
+  /** Applies a fault that follows from the state of the world, and that a replay therefore derives again. */
+  applyUnrecorded(action: FaultAction): boolean {
+    return this.perform(action, false);
+  }
+
+  /** Applies each fault at its time. Throws UsageError, and schedules nothing, if one is invalid. */
+  schedule(schedule: readonly ScheduledFault[]): void {
+    this.faults.parseSchedule(schedule, this.lanes);
+    schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
+    const inject = (action: AnyAction): boolean => this.isSuspended || this.perform(action, true);
+    /** The indexes of the repairs whose triggered fault has not landed yet. */
+    const early = new Set<number>();
+    for (const [index, { atNs, trigger, ...action }] of schedule.entries()) {
+      if (trigger === undefined) {
+        const isIdle = (): boolean => action.kind === 'restart' && !this.machine(action.member).canStart;
+        this.world.scheduleFault(atNs, () => (early.has(index) && isIdle()) || inject(action));
+        continue;
+      }
+      const at = schedule.findIndex((later, i) => i > index && this.mayRepair(later, action));
+      const repair = early.has(at) ? undefined : schedule[at];
+      if (repair !== undefined) early.add(at);
+      this.awaitTrigger(atNs, trigger, () => {
+        inject(action);
+        if (repair === undefined) return;
+        early.delete(at);
+        // If an edit of the schedule made the fault land after its repair, it must still last as long.
+        const { atNs: dueNs, trigger: _, ...late } = repair;
+        if (dueNs > atNs && dueNs <= this.nowNs)
+          this.world.scheduleFault(this.nowNs + dueNs - atNs, () => inject(late));
+      });
+    }
+  }
+
+  private awaitTrigger(fromNs: number, trigger: FaultTrigger, inject: () => void): void {
+    const site = siteOf(boundaryOf(trigger));
+    let { skip = 0 } = trigger;
+    this.world.scheduleFaultAtBoundary(
+      (boundary) => this.nowNs >= fromNs && boundary.site === site && skip-- === 0,
+      inject,
+    );
+  }
+
+  /** Whether `later` ends faults of this kind, everywhere or on a machine that `fault` names. */
+  private mayRepair(later: FaultAction, fault: FaultAction): boolean {
+    if (!this.faults.isRepair(later) || this.faults.find(later)?.ends?.includes(fault.kind) !== true)
+      return false;
+    const repaired = this.referencesOf(later).map(({ number }) => number);
+    return repaired.length === 0 || this.referencesOf(fault).some(({ number }) => repaired.includes(number));
+  }
+
+  /** Heals the network and the services' own faults. */
+  restore(): void {
+    const heal = (faults: readonly AnyFaultType[], context: unknown): void => {
+      for (const each of faults)
+        for (const action of each.restores?.(context) ?? []) this.perform(action, false);
+    };
+    heal(genericFaults, this);
+    for (const { faults, hooks } of this.services) heal(faults, hooks.faultContext);
+  }
+
+  /** Heals a machine's clock and disk. What the disk has lost stays lost. */
+  restoreMachine(member: number): void {
+    const machine = this.machine(member);
+    for (const each of genericFaults)
+      for (const action of each.restoresMachine?.(machine) ?? []) this.perform(action, false);
+  }
+
+  /**
+   * The largest clock drift of the run in each direction, in parts per million. A freeze counts as a million
+   * slow.
+   */
+  get clocks(): { readonly fastestPpm: number; readonly slowestPpm: number } {
+    const drifts = this.record.map((each) => (each.kind === 'clockDrift' ? each.ppm : 0));
+    const froze = this.record.some(({ kind }) => kind === 'clockFreeze');
+    const slowestPpm = drifts.reduce((most, ppm) => Math.max(most, -ppm), 0);
+    return {
+      fastestPpm: drifts.reduce((most, ppm) => Math.max(most, ppm), 0),
+      slowestPpm: froze ? million : slowestPpm,
+    };
+  }
+
+  private perform(action: AnyAction, isRecorded: boolean): boolean {
+    const owner = this.ownerOf(action);
+    const rules =
+      owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFaultType);
+    const context = owner === undefined ? this : owner.hooks.faultContext;
+    if (this.services.some(({ hooks }) => hooks.vetoes?.(action) === true)) return false;
+    if (rules.permits?.(context, action) === false) return false;
+    const harm = rules.harms?.(context, action) ?? null;
+    if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;
+    const { world } = this;
+    const { current: boundary } = world.boundaries;
+    const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };
+    if (isRecorded) this.record.push({ atNs: this.nowNs, ...placed } as ScheduledFault);
+    if (owner !== undefined)
+      this.descriptions.set(
+        JSON.stringify(action),
+        rules.describe(action, (each) => world.nameOf(each)).message,
+      );
+    const apply = (): void =>
+      rules.apply(
+        context,
+        action,
+        rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed)),
+      );
+    // A restart must not overtake the SIGTERM before it.
+    const followsStop = action.kind === 'restart' && this.deferred.some(({ kind }) => kind === 'stop');
+    if (boundary === null || (rules.waitsForTurn !== true && !followsStop)) apply();
+    else {
+      this.deferred.push(action);
+      world.boundaries.afterTurn(() => {
+        this.deferred.shift();
+        if (rules.permits?.(context, action) !== false) apply();
+      });
+    }
+    return true;
+  }
+
+  private referencesOf(action: AnyAction): ReturnType<typeof referencesIn> {
+    return referencesIn(this.faults.find(action)?.fields ?? {}, action);
+  }
+
+  /** The service that applies this action. Undefined for a generic fault. */
+  private ownerOf(action: AnyAction): RegisteredGroup | undefined {
+    const owners = this.services.filter(({ faults }) => faults.some(({ kind }) => kind === action.kind));
+    if (owners.length < 2) return owners[0];
+    const member = this.referencesOf(action).find(({ target }) => target === 'member')?.number ?? 0;
+    return owners.find(({ machines }) => machines.includes(member)) ?? owners[0];
+  }
+
+  private hooksOf(machine: number): FaultHooks | undefined {
+    return this.services.find(({ machines }) => machines.includes(machine))?.hooks;
+  }
+
+  /**
+   * Validates a fault's targets against the services. The lanes alone do not show which service owns what.
+   */
+  private checkTargets(action: AnyAction, subject: string): void {
+    const owner = this.ownerOf(action);
+    const selectsTypes = owner === undefined && 'only' in action && action.only !== undefined;
+    const reject = (problem: string): never => {
+      throw new UsageError(`${subject}: ${problem}`);
+    };
+    let policy: DiskPolicy | undefined;
+    for (const { target, number } of this.referencesOf(action)) {
+      const name = this.world.nameOf(number);
+      const isMachine = this.world.endpoints[number] instanceof VirtualMachine;
+      if (target === 'client' && owner?.isPrimary === false)
+        reject(`c${number} is not a client of ${owner.name}, which is not the scenario's \`primary\`.`);
+      if (target === 'client' && owner?.providesClients === false)
+        reject(
+          `c${number} runs a workload program, so the client faults of ${owner.name} do not apply to it.`,
+        );
+      if (target === 'member' && owner?.machines.includes(number) === false)
+        reject(`${name} is not a machine of ${owner.name}.`);
+      if (selectsTypes && isMachine && this.hooksOf(number)?.hasTypedMessages !== true)
+        reject(`\`only\` selects raft messages, and ${name} exchanges none: leave it out.`);
+      if (target !== 'machine') continue;
+      if (!isMachine) reject(notAMachine(name));
+      policy ??= this.diskPolicy(number);
+      if (policy !== this.diskPolicy(number))
+        reject(`${name} has a different disk policy: name machines of one service.`);
+    }
+    const nameOf = (number: number): string => this.world.nameOf(number);
+    const problem =
+      owner === undefined ? this.faults.find(action)?.findProblem?.(this, action, nameOf) : undefined;
+    if (problem !== undefined) reject(problem);
+  }
+
+  private defaultView({ members, machines }: MachineGroup): GroupView {
+    const statusOf = (number: number): NodeStatus | undefined => {
+      const machine = this.machine(number);
+      const statuses = machine instanceof ProcessMachine ? machine.hosts.map(({ status }) => status) : [];
+      return statuses.find(({ role }) => role !== 'follower') ?? statuses[0];
+    };
+    const isMember = (number: number): boolean =>
+      members.includes(number) || this.machine(number).incarnation > 0;
+    const believesItLeads = (number: number): boolean => statusOf(number)?.role === 'leader';
+    const epochOf = (number: number): number => statusOf(number)?.epoch ?? 0;
+    return {
+      get members() {
+        return machines.filter(isMember);
+      },
+      get spares() {
+        return machines.filter((number) => !isMember(number));
+      },
+      leader: () =>
+        machines
+          .filter((number) => believesItLeads(number) && !this.machine(number).paused)
+          .sort((a, b) => epochOf(b) - epochOf(a) || a - b)[0] ?? 0,
+      believesItLeads,
+      isLearner: (number) => statusOf(number)?.role === 'learner',
+    };
+  }
+
+  // --- what faults and the nemesis see of the world
+
+  get nowNs(): number {
+    return this.world.scheduler.nowNs;
+  }
+
+  get serviceBoundaryKinds(): readonly string[] {
+    return this.services.flatMap(({ hooks }) => hooks.boundaryKinds ?? []);
+  }
+
+  machine(member: number): VirtualMachine {
+    const machine = this.world.endpoints[member];
+    if (machine instanceof VirtualMachine) return machine;
+    throw new UsageError(notAMachine(this.world.nameOf(member)));
+  }
+
+  resolve(name: string): readonly number[] {
+    return this.world.dns.resolve(name);
+  }
+
+  isExempt(machine: number): boolean {
+    return this.hooksOf(machine)?.exempt === true;
+  }
+
+  diskPolicy(member: number): DiskPolicy {
+    return this.hooksOf(member)?.diskPolicy ?? noDiskPolicy;
+  }
+
+  changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void {
+    const machine = this.machine(member);
+    // Attribute the disk's next trace events to this fault, not to the machine's last input.
+    machine.cause = cause;
+    change(machine.disk);
+    this.diskPolicy(member).changed?.(member);
+  }
+
+  annotate(kind: 'note', text: string): void {
+    this.world.addEvent(kind, text);
+  }
+
+  reached(goal: string): void {
+    this.world.reached(goal);
+  }
+
+  hasReached(goal: string): boolean {
+    return this.world.reachedGoals.has(goal);
+  }
+}
+
+function notAMachine(name: string): string {
+  return `${name} is a client without a process, disk or clock: use a network fault, or one of its service's client faults.`;
+}

@@ -1,0 +1,528 @@
+/**
+ * Runtimes and processes. A runtime executes one kind of code. It translates between that code and a
+ * `ProcessHost`, which is the process's view of its machine, and it has no fault model of its own:
+ *
+ *     power loss, SIGKILL   the host ends, and none of its callbacks runs again
+ *     SIGTERM               `onTerminate` is called, and SIGKILL follows after a grace period
+ *     pause                 its callbacks wait, in order
+ *     clock faults          `nowNs`, `wallNs` and timers follow the machine's clock
+ *     disk, network         the calls behave as the machine's disk and links do
+ *
+ * No virtual time passes inside a callback.
+ */
+import type { DiskErrorCode, LogLevel, Token } from '../../../core/ports.ts';
+import { UsageError } from '../../base/usage_error.ts';
+import { dataText } from '../../checkers/linearizability/model.ts';
+import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
+import { msg, verbatim } from '../../base/message.ts';
+import type { MachineView } from '../../trace/machine_view.ts';
+import type { Property } from '../../trace/violation.ts';
+import type { BoundaryKind } from '../../world/boundaries.ts';
+import { FileSystem } from '../../world/disk/filesystem.ts';
+import { CallField, openCall, watched } from '../../world/open_call.ts';
+import type { RandomStream } from '../../world/random.ts';
+import type { SocketAddress } from '../../world/ports.ts';
+import { TcpSockets } from '../../world/tcp.ts';
+import type { ConnectionTap } from '../../world/tcp_segment.ts';
+import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
+import { formatUserFrames, locate } from '../world/location.ts';
+import { VirtualMachine } from './machine.ts';
+import { tcpOf } from '../world/tcp_bridge.ts';
+import { type World, WorldEvent } from '../world/world.ts';
+
+/**
+ * Executes one kind of code as a process.
+ *
+ * @example
+ * import type { Runtime } from 'detcd';
+ *
+ * export const ticker: Runtime = {
+ *   name: 'ticker',
+ *   start(host) {
+ *     host.setTimer(1e9, () => host.log('tick'));
+ *     return {};
+ *   },
+ * };
+ */
+export interface Runtime<Running extends Process = Process> {
+  /** The runtime's name, such as `node`. */
+  readonly name: string;
+  /**
+   * Whether the timers that became due during a pause fire before the other waiting events, as in an event
+   * loop whose poll was interrupted. By default all events keep the order of their arrival.
+   */
+  readonly firesTimersFirst?: boolean;
+  /** Starts a process. It is called at every boot, and nothing but the disk may carry state between calls. */
+  start(host: ProcessHost): Running;
+}
+
+/** What the world calls on a running process. */
+export interface Process {
+  /** A datagram from the machine `from`. It may be late, duplicated or out of order. */
+  onMessage?(message: unknown, from: number): unknown;
+  /**
+   * Handles a workload's `client.request`. Only the first call of `respond` counts. Without this method,
+   * every request is refused.
+   */
+  onRequest?(request: unknown, respond: (response: unknown) => void, client: number): unknown;
+  /**
+   * Handles SIGTERM. The process is killed unless it calls `host.exit` within its grace period. Without this
+   * method it exits at once.
+   */
+  onTerminate?(): void;
+  /** Called just before the process is killed at the end of its grace period, to log what kept it alive. */
+  onGraceExpired?(): void;
+  /**
+   * Returns what the viewer's stage draws of the process. Only the viewer calls it, after each of the process's
+   * events. It must not change anything.
+   */
+  inspect?(): MachineView;
+}
+
+/** A process's role in its cluster, for the timeline and the nemesis. */
+export interface NodeStatus {
+  /** `leader` is the node that serves writes. */
+  readonly role: 'follower' | 'candidate' | 'leader' | 'learner';
+  /** A number that grows with each change of leader: a term, an epoch or a view. */
+  readonly epoch?: number;
+  /** The node that it follows, or 0. */
+  readonly leader?: number;
+  /** Any other state, such as `3 keys locked`. It is logged whenever it changes. */
+  readonly description?: string;
+}
+
+/** The exit codes of a process that these signals ended. */
+export const sigkillCode = 128 + 9;
+export const sigtermCode = 128 + 15;
+
+/** Violated by a process that fails. */
+export const noFailure: Property = {
+  id: 'process/no-failure',
+  guarantee: 'No process throws an uncaught error, or exits with an error without a fault.',
+};
+
+/**
+ * Violated by a process that uses an API which its runtime lacks. The run's other results are then
+ * unreliable.
+ */
+export const fullySimulated: Property = {
+  id: 'process/fully-simulated',
+  guarantee:
+    'Processes use only simulated APIs, and call only addresses that a machine of the run listens on.',
+};
+
+/**
+ * Runs `wait` with the endless-loop watchdog suspended. Use it for a call that blocks on another thread or
+ * process and has its own time limit, or for a `check` that needs more than 10 s.
+ */
+export function withoutWatchdog<Result>(wait: () => Result): Result {
+  const { state } = openCall;
+  const limit = state[CallField.limitSeconds] as number;
+  state[CallField.limitSeconds] = 0;
+  try {
+    return wait();
+  } finally {
+    state[CallField.limitSeconds] = limit;
+  }
+}
+
+/**
+ * The scenario's own code threw `cause`. Inside a process that fails the process. Elsewhere it aborts the
+ * run.
+ */
+export class ScenarioCodeError extends UsageError {}
+
+/**
+ * Thrown by a system call of a process that has ended, for example because a fault landed at the call's I/O
+ * boundary. It unwinds the process's code, and `ProcessHost.enter` discards it.
+ */
+export class ProcessEnded extends Error {
+  /** Always `ProcessEnded`. */
+  override readonly name = 'ProcessEnded';
+}
+
+/** Creates the observer of a connection from the process `client`, which has the local port `port`. */
+type TapFactory = (client: ProcessHost, port: SocketAddress['port']) => ConnectionTap | undefined;
+
+const connectionTaps = new WeakMap<World, Map<string, TapFactory>>();
+
+/**
+ * Lets a service observe the clients' side of each connection to one of its ports, to trace its protocol.
+ * @internal
+ */
+export function tapConnections(world: World, { machine, port }: SocketAddress, create: TapFactory): void {
+  const taps = connectionTaps.get(world) ?? new Map<string, TapFactory>();
+  connectionTaps.set(world, taps.set(`${machine}:${port}`, create));
+}
+
+/** Arming more timers than this without any virtual time passing counts as an endless loop. */
+const timersAtOnceMax = 100_000;
+const framesShown = 4;
+const initialStatus: NodeStatus = { role: 'follower' };
+
+/** What distinguishes a process from the others of its machine. */
+interface ProcessIdentity {
+  readonly name?: string | undefined;
+  readonly incarnation?: number;
+  /** The process or thread that started it. */
+  readonly parent?: ProcessHost;
+  /** Set for a further thread of its parent's process, which pauses and ends with that parent. */
+  readonly threadId?: number;
+}
+
+/** An event that waits for a paused process. */
+interface PausedEvent {
+  readonly cause: number;
+  readonly callback: () => unknown;
+  readonly isTimer: boolean;
+}
+
+/** One process's access to its machine, from its start to its end. */
+export class ProcessHost {
+  /** The state that all machines of the run share. */
+  readonly world: World;
+  /** The machine that runs the process. */
+  readonly machine: VirtualMachine;
+  /** The machine's host name. */
+  readonly name: string;
+  /** The process's name. Undefined if it is its machine's only process. */
+  readonly processName: string | undefined;
+  /** The process id. No other process of the machine has ever had the same. */
+  readonly pid: number;
+  /**
+   * When it started, in true time.
+   * @internal
+   */
+  readonly startedAtNs: number;
+  /** Its sockets. Resolve host names with `world.resolver`. */
+  readonly tcp: TcpSockets;
+  /** Its view of the machine's files. */
+  readonly files: FileSystem;
+  /** The status that the process last published. */
+  status = initialStatus;
+  /** Whether the process has exited, crashed or been killed. */
+  hasEnded = false;
+  /** Whether this process alone is paused. `machine.paused` tells whether all of them are. */
+  isPaused = false;
+  /**
+   * When it was sent SIGTERM, in true time.
+   * @internal
+   */
+  terminatedAtNs: number | null = null;
+  /**
+   * The supervised process that it descends from, or itself.
+   * @internal
+   */
+  readonly root: ProcessHost;
+  private readonly randomLabel: string;
+  private readonly parent: ProcessHost | undefined;
+  private readonly threads = new Set<ProcessHost>();
+  private readonly endListeners: ((lostPower: boolean) => void)[] = [];
+  private readonly backlog: PausedEvent[] = [];
+  /** Whether the process's code has been unwound with ProcessEnded. */
+  private wasInterrupted = false;
+  private readonly onExit: (code: number) => void;
+  private timersAtOnce = { atNs: 0, count: 0 };
+
+  /**
+   * Runtimes are given a host. A service creates one only to run a second process on a machine.
+   * @internal
+   */
+  constructor(
+    world: World,
+    machine: VirtualMachine,
+    onExit: (code: number) => void,
+    identity: ProcessIdentity = {},
+  ) {
+    this.world = world;
+    this.machine = machine;
+    this.name = world.nameOf(machine.number);
+    this.startedAtNs = world.scheduler.nowNs;
+    this.onExit = onExit;
+    const { name, incarnation = machine.incarnation, parent, threadId } = identity;
+    const process = threadId === undefined ? undefined : parent;
+    const label = process === undefined ? name : `thread${threadId}`;
+    this.parent = parent;
+    this.root = parent?.root ?? this;
+    this.randomLabel = [parent?.randomLabel ?? incarnation, ...(label === undefined ? [] : [label])].join(
+      '/',
+    );
+    this.processName = process?.processName ?? name;
+    this.pid = process?.pid ?? machine.allocatePid();
+    process?.threads.add(this);
+    machine.endListeners.push(this.end);
+    this.tcp = new TcpSockets(tcpOf(world), this);
+    this.files = new FileSystem(this);
+  }
+
+  /** The machine's random stream. It continues across restarts. */
+  get random(): RandomStream {
+    return this.machine.programRandom;
+  }
+
+  /** Returns a new random stream that depends only on the seed, the process's name and which start this is. */
+  forkRandom(): RandomStream {
+    return this.random.fork(this.randomLabel);
+  }
+
+  /** Whether it, or a process that it descends from, was sent SIGTERM. */
+  get isTerminating(): boolean {
+    return this.terminatedAtNs !== null || this.parent?.isTerminating === true;
+  }
+
+  /** Monotonic time on the machine's clock. */
+  nowNs(): number {
+    return this.machine.clock.nowNs();
+  }
+
+  /** Nanoseconds since 1970 on the machine's clock. It can jump. */
+  wallNs(): bigint {
+    return this.machine.clock.wallNs();
+  }
+
+  /**
+   * Passes an I/O boundary, at which a fault can land. The host's own system calls do this, so a runtime needs
+   * it only for effects that it adds. `target` is a path or a peer's number, and `text` is a logged line or a
+   * message's type. Throws ProcessEnded if a fault ends the process here.
+   */
+  boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
+    const { world, machine } = this;
+    if (this.hasEnded || !world.boundaries.isWatched) return;
+    const boundary = {
+      machine: machine.number,
+      kind,
+      target: typeof target === 'number' ? world.nameOf(target) : target,
+      text,
+    };
+    // A service's own machine may be in the middle of work that it cannot abandon.
+    if (machine.isInterruptible) world.boundaries.pass(boundary);
+    else world.boundaries.passAfterTurn(boundary);
+    this.checkRunning();
+  }
+
+  /** @internal */
+  onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
+    return connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`)?.(this, local.port);
+  }
+
+  /** @internal */
+  onTransfer(
+    local: SocketAddress,
+    remote: SocketAddress,
+    direction: 'write' | 'read',
+    bytes: Uint8Array,
+  ): void {
+    if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
+    else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
+  }
+
+  /** Throws ProcessEnded if the process has ended. */
+  checkRunning(): void {
+    if (!this.hasEnded) return;
+    this.wasInterrupted = true;
+    throw new ProcessEnded('the process has ended');
+  }
+
+  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
+  setTimer(delayNs: number, callback: () => unknown, cause = this.machine.cause): void {
+    const { nowNs } = this.world.scheduler;
+    if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
+    if (delayNs < 1 && ++this.timersAtOnce.count > timersAtOnceMax)
+      throw new ProgramError(
+        'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
+      );
+    const fire = (): void => {
+      if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
+      else this.enter(cause, callback);
+    };
+    this.machine.clock.armTimer(this.machine.registerCallback(fire), Math.round(delayNs));
+  }
+
+  /** Calls back in an event of its own, after a delay in true time. */
+  post(callback: () => unknown, delayNs = 0, cause = this.machine.cause): void {
+    const { scheduler } = this.world;
+    const task = (): void => this.enter(cause, callback);
+    scheduler.schedule(scheduler.nowNs + delayNs, WorldEvent.machineTask, this.machine.number, 0, 0, task);
+  }
+
+  /** Returns a token for `machine.disk.sync`, which then calls back with null or the error. */
+  token(callback: (error: DiskErrorCode | null) => unknown): Token {
+    return this.machine.registerCallback((error, cause) => this.enter(cause, () => callback(error)));
+  }
+
+  /** Sends a copy of plain data as a datagram to a machine, given by number or host name. */
+  send(to: number | string, message: unknown, description?: string): void {
+    const { world, machine } = this;
+    const [target = 0, ...others] = typeof to === 'string' ? world.dns.resolve(to) : [to];
+    const receiver = world.endpoints[target];
+    if (!(receiver instanceof VirtualMachine) || receiver.onDatagram === undefined || others.length > 0)
+      throw new ProgramError(
+        `send: expected the name or number of a single machine that can receive datagrams, got ${to}`,
+      );
+    const payload = copyData(message);
+    const type = typeNameOf(payload);
+    sendMessage(world, machine, receiver, payload, description, (event) => {
+      // A copy for each delivery, because the same datagram may arrive twice.
+      receiver.onDatagram?.(copyData(payload), machine.number, event);
+    });
+    this.boundary('send', target, type);
+  }
+
+  /** Logs a line, which properties can read with `logs()`. `fields` is the JSON of a logged object. */
+  log(
+    text: string,
+    { level = 'info', fields }: { readonly level?: LogLevel; readonly fields?: string | undefined } = {},
+  ): void {
+    const { trace, logs } = this.world;
+    const { number, cause } = this.machine;
+    const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
+    logs.add({ machine: this.name, process: this.processName, atNs: trace.nowNs, event, text, fields });
+    this.boundary('log', '', text);
+  }
+
+  /**
+   * Sets the role that the timeline shows and that `nemesis.leader()` goes by. `leader` is a machine number.
+   */
+  setStatus(status: NodeStatus): void {
+    const role = roleNames.indexOf(status.role);
+    if (role < 0)
+      throw new ProgramError(
+        `expected the role in a status to be one of ${roleNames.join(', ')}, got ${String(status.role as unknown)}`,
+      );
+    const { machine, status: before, world } = this;
+    if (status.role === 'leader' && before.role !== 'leader') world.counts.elections++;
+    this.status = { ...status };
+    if (
+      before === initialStatus ||
+      status.role !== before.role ||
+      status.epoch !== before.epoch ||
+      status.leader !== before.leader
+    )
+      world.trace.add(Kind.role, machine.number, machine.cause, role, status.epoch ?? 0, status.leader ?? 0);
+    if (status.description !== undefined && status.description !== before.description)
+      this.log(status.description);
+  }
+
+  /** Ends the process. */
+  exit(code: number): void {
+    if (!this.hasEnded) this.onExit(code);
+  }
+
+  /** Calls back once when the process ends, for any reason. */
+  onEnd(callback: (lostPower: boolean) => void): void {
+    this.endListeners.push(callback);
+  }
+
+  /**
+   * Releases what the process holds. None of its callbacks runs afterwards.
+   * @internal
+   */
+  readonly end = (lostPower: boolean): void => {
+    const { endListeners } = this.machine;
+    if (endListeners.includes(this.end)) endListeners.splice(endListeners.indexOf(this.end), 1);
+    this.hasEnded = true;
+    this.backlog.length = 0;
+    this.parent?.threads.delete(this);
+    for (const thread of this.threads) thread.end(lostPower);
+    for (const listener of this.endListeners.splice(0)) listener(lostPower);
+  };
+
+  /**
+   * SIGSTOP for this process alone.
+   * @internal
+   */
+  pause(cause: number): void {
+    this.record('paused', cause);
+    this.setPaused(true);
+  }
+
+  /**
+   * SIGCONT.
+   * @internal
+   */
+  resume(cause: number): void {
+    this.record('resumed', cause);
+    this.setPaused(false);
+  }
+
+  private setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused;
+    for (const thread of this.threads) thread.setPaused(isPaused);
+    if (isPaused) return;
+    const waiting = this.backlog.splice(0);
+    if (this.machine.firesTimersFirst) waiting.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
+    for (const event of waiting) this.post(event.callback, 0, event.cause);
+  }
+
+  /**
+   * Traces a change that concerns this process but not its whole machine. Returns the event's id.
+   * @internal
+   */
+  record(change: (typeof processChangeNames)[number], cause: number, code = 0): number {
+    const { trace } = this.world;
+    const name = trace.string(this.processName ?? 'main');
+    return trace.add(
+      Kind.process,
+      this.machine.number,
+      cause,
+      name,
+      processChangeNames.indexOf(change),
+      code,
+    );
+  }
+
+  /**
+   * Reports an uncaught error as a violation, with the user's line. After SIGTERM the error is only logged:
+   * the process was going to end anyway, and a supervisor ignores how.
+   */
+  reportUncaught({ name, message, stack }: Pick<Error, 'name' | 'message' | 'stack'>): void {
+    if (this.isTerminating) return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
+    const { cause } = this.machine;
+    this.world.report(
+      noFailure,
+      msg('process/uncaught-error', '{machine} threw {name}: {text}', {
+        machine: this.name,
+        name,
+        text: message,
+      }),
+      {
+        ...locate(stack),
+        details: formatUserFrames(stack).slice(0, framesShown).map(verbatim),
+        evidence: cause < 0 ? [] : [cause],
+      },
+    );
+  }
+
+  /**
+   * Runs the process's code now, as a consequence of the trace event `cause`. If it throws, the process
+   * fails. A UsageError aborts the run instead.
+   */
+  enter(cause: number, callback: () => unknown, name = 'a callback'): void {
+    if (this.hasEnded) return;
+    if (this.isPaused) return void this.backlog.push({ cause, callback, isTimer: false });
+    this.machine.cause = cause;
+    try {
+      if (discardPromise(watched('callback', callback)))
+        throw new ProgramError(name + ' returned a Promise: it must be synchronous');
+    } catch (thrown) {
+      if (thrown instanceof ProcessEnded) return;
+      const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;
+      if (error instanceof UsageError) throw error;
+      // The program caught ProcessEnded and threw something else. A real one would not have got that far.
+      if (this.wasInterrupted) return;
+      this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
+      this.exit(1);
+    }
+  }
+}
+
+/** Returns whether the value is a Promise, and silences its rejection, which would end the whole command. */
+export function discardPromise(value: unknown): boolean {
+  const promise = value as { then?: (done: undefined, failed: () => void) => void } | null | undefined;
+  if (typeof promise?.then !== 'function') return false;
+  promise.then(undefined, () => undefined);
+  return true;
+}
+
+/** The response to a request that certainly had no effect: `respond(refused)`. */
+export const refused: unique symbol = Symbol.for('detcd: refused');

@@ -1,0 +1,128 @@
+/**
+ * SQL statements in the trace, whatever the database. A `SqlSession` stands for one connection of a program.
+ * Each statement is an operation on that program's lane, like an HTTP call:
+ *
+ *     invoke   {"description": "update counter set n = 53"}
+ *     return   {"description": "UPDATE 1", "transaction": 17}
+ *
+ * A replay with a recorder also keeps the statements as `CallFacts.sql`, from which sim/explain selects the
+ * transactions behind a violation. Their text has the parameters in place of the placeholders.
+ */
+import { msg } from '../../base/message.ts';
+import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import { formatSqlResult, type SqlFacts, type SqlResult } from '../../trace/sql.ts';
+import type { ProcessHost } from './process.ts';
+import type { RecordedCall } from '../world/recorder.ts';
+import type { World } from '../world/world.ts';
+
+/** A statement that has begun. */
+export interface PendingStatement {
+  readonly facts: SqlFacts;
+  /** Its `invoke` event, or -1. */
+  readonly event: number;
+  readonly call: RecordedCall | undefined;
+}
+
+const descriptionLengthMax = 500;
+const transactionCounts = new WeakMap<World, number>();
+
+/** Traces the statements of one connection. */
+export class SqlSession {
+  readonly host: ProcessHost;
+  private readonly port: number | string | undefined;
+  private openTransaction: number | null = null;
+
+  /** `port` is the local port of the TCP connection. An embedded database has none. */
+  constructor(host: ProcessHost, port?: number | string) {
+    this.host = host;
+    this.port = port;
+  }
+
+  /** The number of the current transaction, which is unique in the run. */
+  get transaction(): number {
+    if (this.openTransaction === null) {
+      this.openTransaction = (transactionCounts.get(this.host.world) ?? 0) + 1;
+      transactionCounts.set(this.host.world, this.openTransaction);
+    }
+    return this.openTransaction;
+  }
+
+  /** Records that the program has issued a statement. Call it inside the program's system call. */
+  begin(text: string, more: Pick<SqlFacts, 'request' | 'isSetup'> = {}): PendingStatement {
+    const { world, machine } = this.host;
+    const { trace, recorder } = world;
+    const facts = { ...more, text, transaction: this.transaction };
+    const description = describe(text);
+    // The operations of a workload's client are its history, so its statements are only logged.
+    const event =
+      world.lanes[machine.number]?.kind === 'client'
+        ? -1
+        : trace.add(
+            Kind.invoke,
+            machine.number,
+            machine.cause,
+            world.nextOperationId(),
+            machine.number,
+            operationKindNames.indexOf('other'),
+            trace.string(JSON.stringify({ kind: 'other', description })),
+          );
+    const call = recorder?.beginCall(machine, event);
+    if (call !== undefined)
+      recorder?.addFacts(machine, call, { sql: facts, ...(this.port !== undefined && { port: this.port }) });
+    return { facts, event, call };
+  }
+
+  /** Records a statement's result. `undefined` means that the connection ended without one. */
+  end({ facts, event, call }: PendingStatement, result: SqlResult | undefined): void {
+    const { world, machine } = this.host;
+    const { trace } = world;
+    const { transaction } = this;
+    const status = result === undefined ? 'unknown' : result.error === undefined ? 'ok' : 'fail';
+    const description = result === undefined ? 'connection closed' : describe(formatSqlResult(result));
+    // A pipelined statement is issued before it is known whether its predecessor ends the transaction.
+    Object.assign(facts, { result, transaction });
+    if (event < 0) {
+      const text = trace.string(`${describe(facts.text)}: ${description}`);
+      trace.add(Kind.log, machine.number, machine.cause, logLevelNames.indexOf('debug'), text);
+    } else {
+      const text = trace.string(JSON.stringify({ description, transaction }));
+      world.counts.operations[status]++;
+      trace.add(
+        Kind.return,
+        machine.number,
+        event,
+        trace.arg(event, 0),
+        statusNames.indexOf(status),
+        0,
+        text,
+      );
+    }
+    if (call !== undefined)
+      world.recorder?.addFacts(machine, call, { outcome: { status, text: description } });
+  }
+
+  /** Call it after a statement that leaves no transaction open. The next statement starts a new one. */
+  endTransaction(): void {
+    this.openTransaction = null;
+  }
+
+  /** Reports that the current statement waits for a lock on the machine `server`, for explanations. */
+  waitsFor(server: ProcessHost['machine'], lock: string, holders: readonly SqlSession[]): void {
+    const fields = { machine: this.host.name, lock, holders: holders.map(({ host }) => host.name) };
+    this.host.world.recorder?.addServiceEvent(
+      server,
+      holders.length === 0
+        ? msg('sql/lock-wait', '{machine} waits for {lock}', fields)
+        : msg('sql/lock-wait-holders', '{machine} waits for {holders} ({lock})', fields),
+      { transaction: this.transaction, holders: holders.map(({ transaction }) => transaction) },
+    );
+  }
+}
+
+function describe(text: string): string {
+  return text
+    .slice(0, 4 * descriptionLengthMax)
+    .replaceAll(/\s+/g, ' ')
+    .trim()
+    .slice(0, descriptionLengthMax);
+}

@@ -1,0 +1,40 @@
+/**
+ * A scenario's origin: the file that it came from, and how to evaluate that file again.
+ *
+ * A scenario that can be evaluated again gets a new instance for each run, and for each boot of a callback
+ * program. A module's variables then behave like a process's memory. A scenario that was passed as an object has
+ * closures that cannot be copied, so sim/pool/confirm.ts detects state that leaks through them.
+ *
+ * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }` therefore
+ * has none: it is no longer built in, and a reload cannot undo its changes.
+ */
+import type { ScenarioSource } from '../../trace/run_info.ts';
+import type { CompleteScenario } from './scenario.ts';
+
+/** The part of a scenario's origin that the runner uses. sim/load/loader.ts adds the rest. */
+export interface ScenarioOrigin {
+  /** The file that a trace records. Absent if the scenario is built in. */
+  readonly source?: ScenarioSource;
+  /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
+  readonly reload?: () => CompleteScenario;
+}
+
+/** Returns a copy of the scenario that has this origin. */
+export function withOrigin<Given extends CompleteScenario, Origin extends ScenarioOrigin>(
+  scenario: Given,
+  origin: Origin,
+): Given & { readonly origin: Origin } {
+  return Object.defineProperty({ ...scenario }, 'origin', { value: origin }) as Given & { origin: Origin };
+}
+
+/** Returns the origin that `withOrigin` has given to a scenario, or undefined for any other value. */
+export function originOf(scenario: unknown): ScenarioOrigin | undefined {
+  const property = Object.getOwnPropertyDescriptor(Object(scenario), 'origin');
+  return property?.enumerable === false ? (property.value as ScenarioOrigin) : undefined;
+}
+
+/** Whether this is an unmodified scenario of scenarios/catalogue.ts. Its name does not decide that. */
+export function isBuiltIn(scenario: unknown): scenario is CompleteScenario {
+  const origin = originOf(scenario);
+  return origin !== undefined && origin.source === undefined;
+}

@@ -1,0 +1,222 @@
+/**
+ * The scenario: machines, a workload, a nemesis and properties. There is one type, whatever the machines run.
+ */
+import type { Model } from '../../checkers/linearizability/model.ts';
+import type { NemesisOptions } from '../../faults/default_nemesis.ts';
+import type { Nemesis } from '../../faults/nemesis.ts';
+import type { RunSummary } from '../../trace/run_info.ts';
+import type { PropertyReport } from '../../trace/violation.ts';
+import type { LinkParameters } from '../../world/network.ts';
+import type { Script } from '../../world/script.ts';
+import type { Client } from '../workload/clients.ts';
+import type { InputArbitrary } from '../workload/input.ts';
+import type { ClientNote, LogRecord } from '../world/logs.ts';
+import type { AnyService, Finding, Service } from './service.ts';
+import type { WorkloadProgram } from '../workload/workload_program.ts';
+import type { ProcessExit, Shutdown } from '../world/world.ts';
+
+/** Services by host name. */
+export type Machines = Readonly<Record<string, AnyService>>;
+
+/** The state that a service exposes as `services.NAME`. */
+type StateOf<Of> = Of extends Service<infer State, unknown> ? State : never;
+/** The type of a service's own workload clients, or `never` if it has none. */
+type OwnClientOf<Of> = Of extends Service<unknown, infer Own> ? Own : never;
+
+/** The client of a workload that targets this service. */
+export type ClientOf<Of> = [OwnClientOf<Of>] extends [never] ? Client : OwnClientOf<Of>;
+
+/** The nemesis with the methods that these services add. */
+export type NemesisOf<Of extends Machines> = {
+  [Name in keyof Of]: (
+    verbs: Of[Name] extends Service<unknown, unknown, infer Verbs> ? Verbs : unknown,
+  ) => void;
+}[keyof Of] extends (verbs: infer All) => void
+  ? Nemesis & All
+  : Nemesis;
+
+/** The field through which clients and properties read the scenario's `input`. */
+export interface WithInput<Input> {
+  /** A copy of the value that this run drew from `input`. Undefined if the scenario has none. */
+  readonly input: Input;
+}
+
+/** A sequential specification. Its inputs and outputs are the workload's, and its state is its own. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type HistoryModel = Model<any, any, any>;
+
+/**
+ * A simulation test. `Primary` is the name of the service that the workload targets, and `Input` is the type
+ * of the scenario's `input`. Omit the last two parameters: they exist only so that a scenario of specific
+ * services can be assigned to `Scenario`.
+ */
+export interface Scenario<
+  Of extends Machines = Machines,
+  Primary extends string = string,
+  Input = unknown,
+  PrimaryClient = ClientOf<Of[keyof Of & Primary]> & (unknown extends Input ? unknown : WithInput<Input>),
+  FullNemesis = NemesisOf<Of>,
+> {
+  /** Lower-case words joined by '-'. It names the run's directory (default: the file's name). */
+  readonly name?: string;
+  /** Combined with the seed to derive all random streams (default: `name`, if the scenario sets one). */
+  readonly seedPrefix?: string;
+  /** One sentence, for reports. */
+  readonly description?: string;
+  /** The services boot in this order, each once the previous one is ready (default: `{ etcd: etcd() }`). */
+  readonly machines?: Of;
+  /** The service that the workload, `--members` and `nemesis.leader()` refer to (default: the first one). */
+  readonly primary?: Primary;
+  /** Virtual time from the start of the run until all faults are healed (default 20,000). */
+  readonly durationMs?: number;
+  /**
+   * Virtual time from the end of the workload until the final reads (default: the most that a service needs).
+   */
+  readonly recoveryMs?: number;
+  /** The network without faults (default: a lossless LAN). */
+  readonly links?: Partial<LinkParameters>;
+
+  /**
+   * A fast-check arbitrary of plain data. Each seed draws one value, which all clients read as `client.input`
+   * and properties as `input`. A failing run's value is shrunk together with its faults.
+   */
+  readonly input?: InputArbitrary<Input>;
+  /**
+   * What each client runs: a script, or an async module from `nodeWorkload`. Its operations are recorded as
+   * the history.
+   */
+  readonly workload?: Callback<PrimaryClient, Script> | WorkloadProgram;
+  /** The script that the first client runs before the workload and the faults start. It has 30 s. */
+  setup?(this: void, client: PrimaryClient): Script;
+  /** The script that each client runs after recovery, before the checks. It has 30 s. */
+  finalReads?(this: void, client: PrimaryClient): Script;
+  /** The number of clients (default 3 with a workload, and 1 with only `setup` or `finalReads`). */
+  readonly clients?: number;
+  /**
+   * After the faults, scripts see `client.over` and have this long to finish (default 0: they are stopped).
+   */
+  readonly windDownMs?: number;
+  /** The specification that the history must satisfy. */
+  readonly model?: HistoryModel;
+  /** Whether the history's order must agree with real time (the default) or only with each client's order. */
+  readonly consistency?: 'linearizable' | 'sequential';
+  /**
+   * Names the kind of an operation from its input. A test is inconclusive if some kind never succeeds. Return
+   * null for an operation that need not succeed. The default goes by the HTTP method and route, a field such
+   * as `op` or `type`, the first word, or else the names of the fields.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any
+  operationKind?(this: void, input: any): string | null;
+
+  /** A fault script, or options for the default nemesis. A replay applies the recorded faults instead. */
+  readonly nemesis?: Callback<FullNemesis, Script> | NemesisOptions;
+
+  /**
+   * Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`.
+   */
+  readonly always?: Readonly<Record<string, Callback<RunState<Of, Input>, Finding>>>;
+  /**
+   * Liveness properties by name. Each must return true at some time after the faults. The id is
+   * `eventually/NAME`.
+   */
+  readonly eventually?: Readonly<
+    Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
+  >;
+  /**
+   * Coverage goals by name. Each must return true after some event of some seed. A list can also have goals
+   * that the nemesis reports, or that are evaluated only at the end.
+   */
+  readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean>>> | readonly Goal<Of>[];
+  /** The final assertion (`scenario/check`). It can also return reports with their own property ids. */
+  check?(
+    this: void,
+    state: RunState<Of, Input>,
+  ): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
+}
+
+/**
+ * A function type that is compared like a method, so that a scenario of specific services is also a
+ * `Scenario`.
+ */
+export type Callback<Argument, Result> = { call(this: void, argument: Argument): Result }['call'];
+
+/** A scenario with the defaults filled in that commands and the runner need. */
+export interface CompleteScenario<Of extends Machines = Machines> extends Scenario<Of> {
+  /** The scenario's name in reports and traces. */
+  readonly name: string;
+  /** What the scenario tests. */
+  readonly description: string;
+  /** The services, by name. */
+  readonly machines: Of;
+  /** The number of workload clients. */
+  readonly clients: number;
+  /** The length of the fault phase in virtual time. */
+  readonly durationMs: number;
+  /** The coverage goals. */
+  readonly sometimes: readonly Goal<Of>[];
+  /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
+  readonly expectsRequests?: boolean;
+  /**
+   * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true
+   * for a user's scenario. Built-in scenarios have coverage goals instead.
+   */
+  readonly mustEarnPass?: boolean;
+}
+
+/** A liveness property with its own deadline. */
+export interface Liveness<Of extends Machines = Machines, Input = unknown> {
+  /**
+   * The deadline. It starts once the faults are healed and TCP has retransmitted the segments that they
+   * dropped. The default allows for exponential backoff: three times `durationMs`, and at least 30,000.
+   */
+  readonly withinMs?: number;
+  /** Returns true once the property holds. A string explains why it does not hold yet. */
+  holds(this: void, state: RunState<Of, Input>): boolean | string;
+}
+
+/** A coverage goal: a situation that some seed of the scenario should reach. */
+export interface Goal<Of extends Machines = Machines> {
+  /** The goal's name in reports. */
+  readonly goal: string;
+  /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
+  when?(this: void, state: RunState<Of>): boolean;
+  /** Whether `when` is also evaluated after every event, once all services are up (default false). */
+  readonly isWatched?: boolean;
+}
+
+/** What the workload did. */
+export interface WorkloadRecord {
+  /** In the order in which they were recorded. */
+  readonly notes: readonly ClientNote[];
+  /** The number of workload clients. */
+  readonly clients: number;
+  /** When all faults were healed. Infinity until then. */
+  readonly healedNs: number;
+  /** Whether every script finished within `windDownMs`. */
+  readonly woundDown: boolean;
+  /** Whether the scripts did nothing but sleep. */
+  readonly idle: boolean;
+}
+
+/** What properties and checks can read. Reading never changes the run. */
+export interface RunState<Of extends Machines = Machines, Input = unknown>
+  extends WorkloadRecord, WithInput<Input> {
+  /** True virtual time. */
+  readonly nowMs: number;
+  /** The state that each service exposes, by its name in `machines`. */
+  readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
+  /**
+   * Returns the log lines whose message starts with `topic`. Colours, timestamps, levels and `[prefixes]` are
+   * skipped, and the message of a JSON line is its `msg`, `message` or `event`. Without a topic, returns all
+   * lines.
+   */
+  readonly logs: (topic?: string) => LogRecord[];
+  /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */
+  readonly file: (machine: string, path: string) => string | null;
+  /** The processes that exited by themselves. */
+  readonly exits: readonly ProcessExit[];
+  /** The processes that ended after SIGTERM. No way of ending is a violation unless a property says so. */
+  readonly shutdowns: readonly Shutdown[];
+  /** Counts of operations, messages, crashes and elections. */
+  readonly summary: RunSummary;
+}

@@ -1,0 +1,287 @@
+/**
+ * Services: ready-made groups of machines. A `Service` is an immutable description that scenarios share. For
+ * each run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the
+ * phases.
+ */
+import * as z from 'zod';
+import { syncFunction } from '../../base/input.ts';
+import type { NemesisOptions } from '../../faults/default_nemesis.ts';
+import type { AnyFaultType } from '../../faults/fault.ts';
+import type { Nemesis } from '../../faults/nemesis.ts';
+import type { ClientLoad, DiskDamage, Knobs, RunInfo, RunOptions, RunSummary } from '../../trace/run_info.ts';
+import type { CheckResult, Property, Violation } from '../../trace/violation.ts';
+import type { DiskImage } from '../../world/disk/image.ts';
+import type { CallRules, Script } from '../../world/script.ts';
+import type { ClientPool } from '../workload/clients.ts';
+import type { FaultHooks, FaultInjector } from '../machines/fault_injector.ts';
+import type { LogRecord } from '../world/logs.ts';
+import type { Process, Runtime } from '../machines/process.ts';
+import type { SpawnedProcess, SpawnOptions } from '../machines/process_machine.ts';
+import type { MachineGroup, World } from '../world/world.ts';
+import type { StructuredMessage } from '../../base/message.ts';
+
+/**
+ * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
+ * type of its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
+ *
+ * @example
+ * import type { Runtime, Service } from 'detcd';
+ *
+ * const idle: Runtime = { name: 'idle', start: () => ({}) };
+ * export const idlers: Service = {
+ *   kind: 'idler',
+ *   members: 3,
+ *   create: ({ spawn }) => ({ state: spawn(idle) }),
+ * };
+ */
+export interface Service<State = unknown, Client = never, Verbs = unknown> {
+  /** What it is, such as `etcd`. */
+  readonly kind: string;
+  /** The number of machines that boot. They are called `NAME-1`, `NAME-2`, ..., or `NAME` if there is one. */
+  readonly members: number;
+  /** Allows `--members`, down to this number, and allows the shrinker to remove machines. */
+  readonly membersMin?: number;
+  /** Further machines, which only the nemesis starts (default 0). */
+  readonly spares?: number;
+  /** Calls the machines `PREFIX1`, `PREFIX2`, ... The default names remain as aliases. */
+  readonly namePrefix?: string;
+  /** Its machines must have the numbers from 1, and they boot first. A scenario can have one such service. */
+  readonly numberedFirst?: boolean;
+  /** Its machines have roles such as leader and follower, which the viewer draws. */
+  readonly hasRoles?: boolean;
+  /**
+   * Whether explanations show all its machines as one column, without their logs, their files and the messages
+   * among them (default false). That suits a service that the program under test merely uses.
+   */
+  readonly collapsed?: boolean;
+  /** If it boots last, the workload and the faults start without waiting for it to be ready. */
+  readonly faultsDuringBoot?: boolean;
+  /** The time that it needs to settle after the workload has ended (default 5,000). */
+  readonly recoveryMs?: number;
+  /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
+  readonly faults?: readonly AnyFaultType[];
+  /** The ids of the bugs that can be injected into it. */
+  readonly bugs?: readonly string[];
+  /** Checks the calls that a user's workload makes on its own clients. */
+  readonly clientRules?: CallRules;
+  /** The options that it was made from, for deriving a variant. The runner ignores them. */
+  readonly options?: unknown;
+  /** The environment variables of its programs. Reports redact the credentials among them. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** The services that it combines, if `processes` or `versions` created it. */
+  readonly parts?: Readonly<Record<string, AnyService>>;
+  /** Creates the machines of one run, usually with `context.spawn`. */
+  create(context: ServiceContext): ServiceInstance<State, Client, Verbs>;
+}
+
+/** A service of any type. */
+export type AnyService = Service<unknown, unknown>;
+
+/** What a run depends on besides its scenario and its faults. Absent values are the scenario's. */
+export interface RunParameters {
+  readonly seed: string;
+  /** The size of the primary service. */
+  readonly members?: number;
+  readonly clients?: number;
+  readonly durationMs?: number;
+  /** The bugs to inject. */
+  readonly bugs?: readonly string[];
+  /** Knob settings to use instead of drawing them. */
+  readonly knobs?: Knobs;
+  /** The version of upstream etcd to run instead of the scenario's etcd. See `EtcdOptions.version`. */
+  readonly etcd?: string;
+  /** The disks that the first machines start on. */
+  readonly imported?: readonly DiskImage[];
+  /** The part of the workload that a shrunk run keeps. */
+  readonly load?: readonly ClientLoad[];
+  /** See `RunOptions.inputPath`. */
+  readonly inputPath?: readonly number[];
+  /** The only Go builds that the run may use, if it replays a trace. See `RunInfo.modules`. */
+  readonly modules?: readonly string[];
+}
+
+/**
+ * The result of an invariant or a check. `true`, null and nothing pass. `false` and a message fail, and so
+ * does throwing, as `expect` does. The `logs` of a message are shown as its evidence.
+ */
+export type Finding =
+  | void
+  | null
+  | boolean
+  | string
+  | StructuredMessage
+  | { readonly message: string; readonly logs?: readonly LogRecord[] }
+  | readonly Finding[];
+
+/** What a service gets to create its machines. */
+export interface ServiceContext extends MachineGroup {
+  /** The state that all machines of the run share. */
+  readonly world: World;
+  /** The string from which all random streams of the run derive. */
+  readonly worldSeed: string;
+  /** @internal */
+  readonly parameters: RunParameters;
+  /**
+   * The options of the default nemesis, or null if the scenario has a script.
+   * @internal
+   */
+  readonly nemesisOptions: NemesisOptions | null;
+  /** @internal */
+  readonly injector: FaultInjector;
+  /**
+   * Returns this service from a new instance of the scenario's modules, if the scenario has a file.
+   * @internal
+   */
+  readonly reload?: () => AnyService | undefined;
+  /** Puts a process on each machine of the group. Call it again, with a `process` name, to add another. */
+  readonly spawn: <Running extends Process>(
+    runtime: Runtime<Running>,
+    options?: SpawnOptions,
+  ) => SpawnedProcess<Running>[];
+}
+
+/** A safety property that is checked after every event. */
+export interface Invariant extends Property {
+  /** Checks the current state. See `Finding` for how to report a violation. */
+  check(): Finding;
+}
+
+/** The results of some checks. */
+export interface CheckReport {
+  /** The result for each property that was checked. */
+  readonly checks: readonly CheckResult[];
+  /** The violations that fail the run. */
+  readonly violations: readonly Violation[];
+  /** Violations of properties that are not guaranteed under the faults of this run. */
+  readonly expected?: readonly Violation[];
+  /** @internal */
+  readonly linearizations?: RunInfo['linearizations'];
+}
+
+/** A message, as an explanation shows it. */
+export interface MessageDescription {
+  /** One short line, such as `put x = 5`. */
+  readonly label: string;
+  /** The content as text (default: none). Credentials in it are redacted if it is JSON. */
+  readonly body?: string;
+}
+
+/** The result of `ServiceInstance.describeCall`. */
+export interface CallDescription {
+  /** The request, if one was given. */
+  readonly request?: MessageDescription;
+  /** The response, if one was given. */
+  readonly response?: MessageDescription;
+}
+
+/**
+ * A trace event with which a service explains its own violation.
+ * @internal
+ */
+export interface ServiceStep {
+  readonly event: number;
+  /** What the event's machine does, without its name. */
+  readonly label: StructuredMessage;
+}
+
+/** A service in one run. */
+export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
+  /** What properties and checks read as `services.NAME`. */
+  readonly state?: State;
+  /**
+   * The fields of `state` that are lists which only grow (default: none). A liveness property that reads only
+   * these, and finds them empty, has checked nothing.
+   */
+  readonly appendOnly?: readonly string[];
+  /** The safety properties to check after every event. */
+  readonly invariants?: readonly Invariant[];
+  /** Its own workload clients. They are used if `context.providesClients` is true. */
+  readonly clients?: ClientPool<Client>;
+  /**
+   * What a replay needs in order to get the same instance, such as the knobs that it drew.
+   * @internal
+   */
+  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported' | 'etcd'>;
+
+  /** Boot phase: the next service boots once this returns true (default: once all members have started). */
+  isReady?(): boolean;
+  /** Setup phase: runs once it is ready, before the next service boots. The script can sleep and wait. */
+  setup?(): Script;
+  /**
+   * Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a
+   * replay.
+   */
+  startFaults?(createNemesis: (stream: string) => Nemesis & Verbs): void;
+  /** Recovery phase: runs while the last faults are still active. It may call `world.run`. */
+  beforeHealing?(workloadContinues: boolean): void;
+  /** Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. */
+  heal?(): void;
+  /** Final reads, once everything has settled. It may call `world.run`. */
+  finalReads?(): void;
+  /**
+   * Checks what clients observed. These violations are listed first, because they show the effect of a bug.
+   */
+  checkHistory?(): CheckReport;
+  /** Reports its other properties. It can be called at any time. */
+  report?(): CheckReport;
+  /**
+   * Reports the damage that disk faults did to its replicas. If the damage exceeds what the service
+   * tolerates, the scenario's `check` need not hold.
+   * @internal
+   */
+  damage?(): Omit<DiskDamage, 'expected'> | null;
+  /**
+   * Describes the gRPC messages of a call to one of its machines, for explanations. `path` names the method, and
+   * the messages are encoded as protobuf. Returns null if it does not know the method.
+   */
+  describeCall?(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null;
+  /**
+   * Returns the events behind a violation of one of its own properties, or null for any other violation.
+   * @internal
+   */
+  explain?(violation: Violation): readonly ServiceStep[] | null;
+  /** Adds what it counts itself to the run's summary. */
+  summarize?(summary: RunSummary): RunSummary;
+  /**
+   * Saves memory by sharing records with a run of the same request that is further along.
+   * @internal
+   */
+  shareWith?(further: World): void;
+  /** Releases what it holds outside the world. It is called even if the run throws. */
+  dispose?(): void;
+}
+
+/**
+ * Validates what `create` returns. A misspelt hook would otherwise never be called, and the run would pass.
+ */
+export const instanceSchema: z.ZodType = z
+  .strictObject({
+    invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
+    hasTypedMessages: z.boolean(),
+    vetoes: syncFunction,
+    exempt: z.boolean(),
+    state: z.unknown(),
+    appendOnly: z.array(z.string()),
+    faultContext: z.unknown(),
+    clients: z.object({}),
+    recordedOptions: z.object({}),
+    groupView: z.object({}),
+    diskPolicy: z.object({}),
+    boundaryKinds: z.array(z.string()),
+    verbs: syncFunction,
+    isReady: syncFunction,
+    setup: syncFunction,
+    startFaults: syncFunction,
+    beforeHealing: syncFunction,
+    heal: syncFunction,
+    finalReads: syncFunction,
+    checkHistory: syncFunction,
+    report: syncFunction,
+    damage: syncFunction,
+    describeCall: syncFunction,
+    explain: syncFunction,
+    summarize: syncFunction,
+    shareWith: syncFunction,
+    dispose: syncFunction,
+  } satisfies Record<keyof ServiceInstance, z.ZodType>)
+  .partial();

@@ -1,0 +1,195 @@
+/**
+ * Decides whether runs without a violation have earned a pass. They have not if, in all seeds together:
+ *
+ *     a property read nothing but empty data
+ *     a kind of operation never succeeded
+ *     the model had no successful operation to check
+ *     the nemesis never injected a fault
+ *     there was no run
+ *
+ * `simTest`, `swarm` and `run` all use this module. One seed may miss a rare event. So if only some of a
+ * test's seeds ran (the scope `sample`), they are inconclusive only if more seeds are unlikely to help.
+ */
+import { groupBy } from '../../base/group_by.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import type { Activity, KindOutcomes, PropertyRead } from '../../trace/activity.ts';
+import type { RunFile } from '../../trace/codec.ts';
+import { type Verdict, verdictNameOf } from '../../trace/run_info.ts';
+import type { CheckResult, Property } from '../../trace/violation.ts';
+import { attemptsTelling } from './operation_kinds.ts';
+import { checkId } from './reads.ts';
+
+/** A reason why a test without violations is inconclusive. */
+export interface InconclusiveReason extends StructuredMessage {
+  /** The id of the property that was not exercised. */
+  readonly id: string;
+}
+
+/** `test`: all seeds of a test or a swarm. `sample`: some of them, such as one that is being reproduced. */
+export type Scope = 'test' | 'sample';
+
+const operationsSucceed: Property = {
+  id: 'workload/operations-succeed',
+  guarantee: 'Each kind of operation succeeds at least once.',
+};
+
+/**
+ * The number of runs needed before a lack of faults is inconclusive. One short run may end before its first
+ * fault, but several in a row rarely do.
+ */
+const faultlessRunsMin = 3;
+const sourcesShown = 5;
+
+/** Returns why the runs of one scenario do not earn a pass. The list is empty if they do. */
+export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  if (runs.length === 0) return [{ id: 'test/ran', ...msg('earned/no-run', 'no seed ran') }];
+  // Failing operations come first, because they are a likely cause of missing data.
+  return [
+    ...failedKinds(runs, scope),
+    ...uncheckedModel(runs, scope),
+    ...emptyReads(runs, scope),
+    ...missingFaults(runs, scope),
+  ];
+}
+
+/**
+ * Returns a single run with the verdict that it has earned by itself. A property that read nothing, but might
+ * in another seed, is marked `not exercised`.
+ */
+export function withEarnedVerdict(file: RunFile): RunFile {
+  const { verdict, activity } = file.info;
+  if (!verdict.passed || activity === undefined) return file;
+  const reasons = inconclusiveReasons([activity], 'sample');
+  const unexercised = emptyReads([activity], 'test');
+  const checks = verdict.checks.map((check): CheckResult => {
+    const reason = unexercised.find(({ id }) => id === check.id);
+    if (reason === undefined) return check;
+    const status = reasons.some(({ id }) => id === check.id) ? 'unknown' : 'not exercised';
+    return { ...check, status, detail: messageOf(reason) };
+  });
+  const added = reasons
+    .filter(({ id }) => !checks.some((check) => check.id === id))
+    .map((reason): CheckResult => ({
+      guarantee: reason.id === operationsSucceed.id ? operationsSucceed.guarantee : reason.message,
+      id: reason.id,
+      status: 'unknown',
+      detail: messageOf(reason),
+    }));
+  const earned = { ...verdict, passed: reasons.length === 0, checks: [...added, ...checks] };
+  return { ...file, info: { ...file.info, verdict: earned } };
+}
+
+/**
+ * Returns `replayed`. If the recorded run was inconclusive, it first applies `withEarnedVerdict`, so that the
+ * replay does not pass instead. Any other replay only shows whether a violation recurs.
+ */
+export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
+  return verdictNameOf(recorded.info.verdict) === 'inconclusive' ? withEarnedVerdict(replayed) : replayed;
+}
+
+/**
+ * Lists the sources, such as log topics, that were empty whenever `check` read them. They may be misspelt,
+ * even if `check` found data in other sources.
+ */
+export function alwaysEmptySources(runs: readonly Activity[]): string[] {
+  const reads = runs.flatMap((run) => run.reads).filter(({ property }) => property === checkId);
+  return [...groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
+    own.every(({ isEmpty }) => isEmpty) ? [source] : [],
+  );
+}
+
+/**
+ * Explains two results that are only symptoms: a workload without progress, and a model that had no
+ * successful operation to check. It adds to them the kinds of operation that never succeeded.
+ */
+export function explainedBy(activity: Activity, verdict: Verdict): Verdict {
+  const causes = failedKinds([activity], 'test').map(messageOf);
+  if (causes.length === 0) return verdict;
+  const detail = msg('earned/model-unchecked', 'the model checked nothing: {causes}', { causes });
+  return {
+    ...verdict,
+    checks: verdict.checks.map((check) =>
+      check.detail?.messageId === 'scenario/model-without-response' ? { ...check, detail } : check,
+    ),
+    violations: verdict.violations.map((each) =>
+      each.id === 'workload/progress' ? { ...each, details: [...each.details, ...causes] } : each,
+    ),
+  };
+}
+
+function messageOf({ messageId, fields, message }: StructuredMessage): StructuredMessage {
+  return { messageId, fields, message };
+}
+
+function emptyReads(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  const all = runs.flatMap(({ reads }) => reads);
+  return [...groupBy(all, ({ property }) => property).values()]
+    .filter((reads) => reads.every(({ isEmpty }) => isEmpty))
+    .filter((reads) => scope === 'test' || reads.some(({ isSuspect }) => isSuspect))
+    .map((reads) => ({ id: reads[0].property, ...describeEmptyReads(reads) }));
+}
+
+function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
+  const sources = [...new Set(reads.map(({ source }) => source))].slice(0, sourcesShown);
+  const { hint } = reads.find(({ isSuspect }) => isSuspect) ?? reads.find((read) => read.hint) ?? {};
+  if (hint === undefined)
+    return msg(
+      'earned/empty-reads',
+      'it checked nothing, because all that it read was empty: {sources}. If that is the assertion, use none()',
+      { sources },
+    );
+  return msg(
+    'earned/empty-logs',
+    'it checked nothing, because all that it read was empty: {sources}. In one run, {hint}. To assert that something never happens, use none()',
+    { sources, hint },
+  );
+}
+
+function failedKinds(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  const all = runs.flatMap(({ operations }) => operations);
+  const attemptsOf = (counts: readonly KindOutcomes[]): number =>
+    counts.reduce((sum, { attempts }) => sum + attempts, 0);
+  // Faults can make all of a few attempts fail. So a kind counts as failed only after many attempts, or if
+  // every run attempted it. In a sample, those runs must also have had no faults.
+  const isTelling = (counts: readonly KindOutcomes[]): boolean =>
+    attemptsOf(counts) >= attemptsTelling ||
+    (counts.length === runs.length && (scope === 'test' || !runs.some(hasFaults)));
+  const failed = [...groupBy(all, ({ kind }) => kind).values()].filter(
+    (counts) => counts.every(({ successes }) => successes === 0) && isTelling(counts),
+  );
+  return failed
+    .filter(([{ parent }]) => !failed.some(([{ kind }]) => kind === parent))
+    .map((counts) => ({
+      id: operationsSucceed.id,
+      ...msg('earned/kind-failed', '`{kind}` never succeeded in {attempts} attempts. In one run, {failure}', {
+        kind: counts[0].kind,
+        attempts: attemptsOf(counts),
+        failure: counts[0].failure ?? null,
+      }),
+    }));
+}
+
+/** One seed may draw an empty input, or lose its few operations to faults. */
+function uncheckedModel(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  const id = runs[0]?.unexercisedModel;
+  if (scope === 'sample' || id === undefined) return [];
+  if (runs.some(({ unexercisedModel }) => unexercisedModel === undefined)) return [];
+  return [
+    { id, ...msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing') },
+  ];
+}
+
+function hasFaults({ faults }: Activity): boolean {
+  return Object.keys(faults).length > 0;
+}
+
+function missingFaults(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
+  if (scope === 'sample' || runs.length < faultlessRunsMin) return [];
+  if (runs.some((run) => !run.expectsFaults || hasFaults(run))) return [];
+  const reason = msg(
+    'earned/no-faults',
+    'the nemesis injected no fault in {runs} runs. Increase `durationMs`, or set `nemesis.faults` to [] if none is wanted',
+    { runs: runs.length },
+  );
+  return [{ id: 'scenario/fault-phase', ...reason }];
+}

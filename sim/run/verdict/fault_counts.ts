@@ -1,0 +1,63 @@
+/** Counts the faults of a run by family, for the summary of a passing test and for earned_pass.ts. */
+import type { FaultFamily } from '../../faults/default_nemesis.ts';
+import type { FaultRegistry } from '../../faults/registry.ts';
+import { isAnnotation, type ScheduledFault } from '../../faults/schedule.ts';
+import { defaultDiskLatency } from '../../world/disk/faults.ts';
+import type { LinkParameters } from '../../world/network.ts';
+
+/** The default nemesis's families, `disk` for the damage that only a script injects, and `upgrade`. */
+type Family = FaultFamily | 'disk' | 'upgrade';
+
+const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
+  crash: ['crash'],
+  kill: ['kill'],
+  stop: ['stop'],
+  upgrade: ['upgrade'],
+  pause: ['pause'],
+  preemption: ['preempt'],
+  partition: ['partition'],
+  network: ['links', 'link', 'clog', 'hold', 'letThrough'],
+  connection: ['tcpReset', 'tcpBlackhole'],
+  segmentation: ['tcpSegmentation'],
+  dns: ['dns'],
+  slowDisk: ['disk', 'diskStall'],
+  disk: ['diskFaults', 'diskRot', 'diskSwap', 'diskWipe'],
+  clock: ['clockDrift', 'clockFreeze', 'clockStep'],
+};
+
+/**
+ * Returns the number of faults in each family. Simultaneous entries of one family count once, because a
+ * partition has an entry for each direction. `links` has the network's parameters without faults.
+ */
+export function countFaultFamilies(
+  schedule: readonly ScheduledFault[],
+  registry: FaultRegistry,
+  links: LinkParameters,
+): Record<string, number> {
+  const counts: Record<string, number> = {};
+  const lastNs = new Map<string, number>();
+  for (const fault of schedule) {
+    if (!isFault(fault, registry, links)) continue;
+    const family = familyOf(fault);
+    if (lastNs.get(family) !== fault.atNs) counts[family] = (counts[family] ?? 0) + 1;
+    lastNs.set(family, fault.atNs);
+  }
+  return counts;
+}
+
+/** Whether a schedule entry breaks something. `links` has the parameters without faults. */
+export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
+  const differsFrom = (usual: object): boolean =>
+    Object.entries(usual).some(([key, value]) => Reflect.get(fault, key) !== value);
+  // These two kinds set parameters, and heal by setting the usual ones.
+  if (fault.kind === 'links') return differsFrom(links);
+  if (fault.kind === 'disk') return fault.lyingSync || differsFrom(defaultDiskLatency);
+  // An `atlas` entry only configures which disk faults are allowed.
+  return !isAnnotation(fault) && !registry.isRepair(fault) && fault.kind !== 'atlas';
+}
+
+/** Returns the family of a fault that is not a repair. */
+export function familyOf(fault: ScheduledFault): string {
+  if (fault.kind === 'diskFaults' && 'fullAtBytes' in fault.faults) return 'fullDisk';
+  return Object.entries(kindsOf).find(([, kinds]) => kinds.includes(fault.kind))?.[0] ?? 'service';
+}

@@ -1,0 +1,180 @@
+/**
+ * Counts the successes of each kind of operation. A store that refuses every write is linearizable, and its
+ * reads make progress, so only these counts show that half of the test never happened.
+ *
+ *     input                               kind
+ *     { method: 'PUT', url: '/kv/7' }     PUT, and PUT /kv/* if that route is used often
+ *     { op: 'add', amount: 5 }            add
+ *     { key: 'a', value: 1 }              {key, value}
+ *     ['SET', 'a', 1] or 'SET a 1'        SET
+ */
+import { groupBy } from '../../base/group_by.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { describeValue, UsageError } from '../../base/input.ts';
+import type { Operation } from '../../checkers/history/operation.ts';
+import { dataText } from '../../checkers/linearizability/model.ts';
+import type { KindOutcomes } from '../../trace/activity.ts';
+import { errorStatusOf, type HttpRequest } from '../workload/http_client.ts';
+import type { Scenario } from '../scenario/scenario.ts';
+import { tcpOf } from '../world/tcp_bridge.ts';
+import type { World } from '../world/world.ts';
+
+type AnyOperation = Operation<unknown, unknown>;
+
+/** If at least this many attempts all fail, a fault or two cannot explain it. */
+export const attemptsTelling = 10;
+
+/** The fields that usually name an operation, in order of preference. */
+const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
+/** More kinds or routes than this means that they contain data, such as keys. */
+const kindsMax = 16;
+const otherKind = 'request';
+const responseCharsMax = 120;
+
+/** Groups a history by kind. Throws UsageError if `operationKind` returns neither a string nor null. */
+export function countOperations(
+  world: World,
+  history: readonly AnyOperation[],
+  operationKind: Scenario['operationKind'],
+  errors: ReadonlyMap<number, string> = new Map(),
+): KindOutcomes[] {
+  const count = (kind: string, operations: readonly AnyOperation[], succeeded = isSuccess): KindOutcomes => {
+    const successes = operations.filter(succeeded).length;
+    const failure = successes === 0 && { failure: explainFailure(world, operations, errors) };
+    return { kind, attempts: operations.length, successes, ...failure };
+  };
+  if (operationKind !== undefined)
+    return [...groupByInput(history, (input) => checkKind(operationKind(input)))].map((group) =>
+      count(...group),
+    );
+  const byName = groupByInput(history, kindOf);
+  const kinds = byName.size > kindsMax ? groupByInput(history, shapeOf) : byName;
+  return [...kinds].flatMap(([kind, operations]) => {
+    const routes = [...groupByInput(operations, routeOf)];
+    const common =
+      routes.length > kindsMax ? [] : routes.filter(([, { length }]) => length >= attemptsTelling);
+    return [
+      count(kind, operations),
+      ...common.map(([route, own]) => ({ ...count(`${kind} ${route}`, own, isRouteServed), parent: kind })),
+    ];
+  });
+}
+
+function checkKind(kind: unknown): string | null {
+  if (typeof kind === 'string' || kind === null) return kind;
+  throw new UsageError(
+    `expected \`operationKind\` to return a string, or null to exempt the operation, found ${describeValue(kind)}.`,
+    ['operationKind'],
+  );
+}
+
+function groupByInput(operations: readonly AnyOperation[], keyOf: (input: unknown) => string | null) {
+  return groupBy(operations, ({ input }) => keyOf(input));
+}
+
+// --- Deriving an operation's kind from its input
+
+function isHttp(input: unknown): input is HttpRequest {
+  const { method, url } = Object(input) as Partial<HttpRequest>;
+  return typeof method === 'string' && typeof url === 'string';
+}
+
+function kindOf(input: unknown): string {
+  if (isHttp(input)) return input.method.toUpperCase();
+  const candidates: unknown[] =
+    typeof input === 'string' || Array.isArray(input)
+      ? [[input].flat()[0]]
+      : kindFields.map((field) => Reflect.get(Object(input), field));
+  // A word with a digit is a value, such as `c1-17`.
+  const names = candidates.map((each) =>
+    typeof each === 'string' ? /^[a-z][a-z_.-]*(?=\s|$)/i.exec(each)?.[0] : undefined,
+  );
+  return names.find((name) => name !== undefined) ?? shapeOf(input);
+}
+
+function shapeOf(input: unknown): string {
+  if (isHttp(input)) return input.method.toUpperCase();
+  if (typeof input !== 'object' || input === null || Array.isArray(input)) return otherKind;
+  const keys = Object.entries(input).flatMap(([key, value]) =>
+    value === undefined ? [] : [/\d/.test(key) ? '*' : key],
+  );
+  return `{${[...new Set(keys)].sort((a, b) => (a < b ? -1 : 1)).join(', ')}}`;
+}
+
+/** The path without its query. A segment with a digit is an id, unless it is a version such as `v1`. */
+function routeOf(input: unknown): string | null {
+  if (!isHttp(input)) return null;
+  const path = /^(?:\w+:\/\/[^/?#]*)?([^?#]*)/.exec(input.url)?.[1] || '/';
+  return path.replaceAll(/[^/]+/g, (segment) =>
+    /\d/.test(segment) && !/^v\d+$/.test(segment) ? '*' : segment,
+  );
+}
+
+// --- Deciding whether an operation succeeded, and explaining failures
+
+/** A response that reports an error is `ok` in the history, but it is not a success. */
+function isSuccess(operation: AnyOperation): boolean {
+  const { outcome } = operation;
+  if (outcome.status !== 'ok' || errorStatusOf(operation) !== undefined) return false;
+  const { error, err, ok, success } = Object(outcome.output) as Record<string, unknown>;
+  return !error && !err && ok !== false && success !== false;
+}
+
+/**
+ * Whether a request counts as a success of its route. A 404 for a lookup does, because the path may name a
+ * key that is never written. It does not count as a success of the HTTP method.
+ */
+function isRouteServed(operation: AnyOperation): boolean {
+  const isLookup = isHttp(operation.input) && /^(?:GET|HEAD|DELETE)$/i.test(operation.input.method);
+  return isSuccess(operation) || (isLookup && errorStatusOf(operation) === 404);
+}
+
+/**
+ * Explains why none of the operations succeeded. It prefers to quote an error response, because refusals and
+ * timeouts may only be due to faults.
+ */
+function explainFailure(
+  world: World,
+  operations: readonly AnyOperation[],
+  errors: ReadonlyMap<number, string>,
+): StructuredMessage {
+  const response = operations.findLast(({ outcome }) => outcome.status === 'ok');
+  if (response?.outcome.status === 'ok')
+    return msg('operations/error-response', '{request} got {response}', {
+      request: requestText(response.input),
+      response: dataText(response.outcome.output).slice(0, responseCharsMax),
+    });
+  const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
+  const counts = { refusals, timeouts: operations.length - refusals };
+  const error = operations.flatMap(({ id }) => errors.get(id) ?? []).at(-1);
+  return (
+    explainNoListener(world, operations.at(-1)?.input) ??
+    (error === undefined
+      ? msg('operations/no-response', '{refusals} were refused, and {timeouts} timed out or threw', counts)
+      : msg(
+          'operations/last-error',
+          '{refusals} were refused, and {timeouts} timed out or threw. The last error: {error}',
+          { ...counts, error },
+        ))
+  );
+}
+
+function requestText(input: unknown): string {
+  return isHttp(input) ? `${input.method} ${input.url}` : dataText(input).slice(0, responseCharsMax);
+}
+
+function explainNoListener(world: World, input: unknown): StructuredMessage | undefined {
+  const [, name, port = '80'] = (isHttp(input) && /^http:\/\/([^/:]+)(?::(\d+))?/.exec(input.url)) || [];
+  if (name === undefined) return undefined;
+  const machines = world.dns.resolve(name);
+  const bound = [...tcpOf(world).everBound.values()].filter(({ machine }) => machines.includes(machine));
+  if (bound.some((each) => each.port === Number(port) && !each.isLocal)) return undefined;
+  const address = `${name}:${port}`;
+  if (bound.length === 0)
+    return msg('operations/no-listener', 'nothing ever listened on {address}', { address });
+  const listening = bound.map((each) => `${each.isLocal ? 'localhost' : name}:${each.port}`);
+  return msg('operations/wrong-port', 'nothing ever listened on {address}, only on {listening}', {
+    address,
+    listening: [...new Set(listening)],
+  });
+}

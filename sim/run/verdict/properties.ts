@@ -1,0 +1,194 @@
+/** Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`. */
+import { nsPerMs } from '../../../core/limits.ts';
+import type { Operation } from '../../checkers/history/operation.ts';
+import { checkAgainstModel } from '../../checkers/linearizability/check.ts';
+import { dataText } from '../../checkers/linearizability/model.ts';
+import { argument } from '../../trace/kinds.ts';
+import { msg } from '../../base/message.ts';
+import { eventsOfKind } from '../../trace/trace.ts';
+import {
+  type CheckResult,
+  createViolation,
+  type PropertyReport,
+  type Violation,
+} from '../../trace/violation.ts';
+import { evaluate, type Failure } from './findings.ts';
+import { livenessDeadlineMs } from './recovery.ts';
+import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
+import type { CheckReport, Invariant } from '../scenario/service.ts';
+import type { World } from '../world/world.ts';
+
+const modelStepsMax = 5_000_000;
+
+/** Calls a property's function. If it fails, a recorder keeps what it read. */
+function evaluateProperty(
+  { logs, recorder }: World,
+  id: string,
+  call: () => unknown,
+): ReturnType<typeof evaluate> {
+  if (recorder !== null) recorder.reads = [];
+  const result = evaluate(call, logs);
+  if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
+  return result;
+}
+
+/** Returns the first failure of a property's function, counting those in the reports that it returns. */
+function firstFailure(world: World, id: string, call: () => unknown): Failure | undefined {
+  const { failures, reports } = evaluateProperty(world, id, call);
+  return failures[0] ?? reports.flatMap(({ violations }) => violations)[0];
+}
+
+/** Checks an invariant after every event, until it is violated. */
+export function watchInvariant(world: World, invariant: Invariant): void {
+  world.declare(invariant);
+  let failure: Failure | undefined;
+  world.observe(() => {
+    if (failure !== undefined) return;
+    failure = firstFailure(world, invariant.id, () => invariant.check());
+    if (failure === undefined) return;
+    world.report(invariant, failure);
+    world.endFaultsEarly();
+  });
+}
+
+/**
+ * Only `true` satisfies a liveness property: an empty list or undefined means that a search found nothing.
+ */
+function asFinding(result: unknown): unknown {
+  return typeof result === 'boolean' || typeof result === 'string'
+    ? result
+    : msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
+}
+
+/** Starts the deadlines of `eventually` now. Returns a function that runs the world until all are decided. */
+export function watchLiveness(
+  world: World,
+  { eventually = {}, durationMs }: CompleteScenario,
+  state: RunState,
+): () => void {
+  const pending = new Set(Object.keys(eventually));
+  const defaultDeadlineMs = livenessDeadlineMs(world, durationMs);
+  for (const [name, given] of Object.entries(eventually)) {
+    const { holds, withinMs = defaultDeadlineMs } = typeof given === 'function' ? { holds: given } : given;
+    const property = {
+      id: `eventually/${name}`,
+      guarantee: 'It holds before its deadline, once the faults are healed.',
+    };
+    const poll = (): Failure | undefined => {
+      const failure = pending.has(name)
+        ? firstFailure(world, property.id, () => asFinding(holds(state)))
+        : undefined;
+      if (failure === undefined) pending.delete(name);
+      return failure;
+    };
+    world.declare(property);
+    world.observe(poll);
+    poll();
+    world.after(withinMs * nsPerMs, () => {
+      const failure = poll();
+      pending.delete(name);
+      if (failure === undefined) return;
+      const { messageId, fields, message, ...context } = failure;
+      const reason = { messageId, fields, message };
+      world.report(
+        property,
+        msg(
+          'scenario/deadline',
+          '"{name}" did not hold within {withinMs} ms after the faults were healed: {reason}',
+          { name, withinMs, reason },
+        ),
+        context,
+      );
+    });
+  }
+  return () => {
+    if (pending.size > 0) world.run(Infinity, () => pending.size === 0);
+  };
+}
+
+/** Reports the properties that were declared to the world. */
+export function reportDeclared({ properties, violations }: World): CheckReport {
+  const checks = [...properties.values()].map((property): CheckResult => ({
+    ...property,
+    status: violations.some(({ id }) => id === property.id) ? 'violated' : 'passed',
+  }));
+  return { checks, violations };
+}
+
+/** Checks the workload's history against the scenario's model. */
+export function checkModel(
+  { model, consistency, workload, mustEarnPass }: CompleteScenario,
+  history: () => readonly Operation<unknown, unknown>[],
+): CheckReport {
+  if (model === undefined) return { checks: [], violations: [] };
+  const operations = history();
+  const report = checkAgainstModel(operations, model, {
+    stepsMax: modelStepsMax,
+    isTimeless: consistency === 'sequential',
+  });
+  if (operations.some(({ outcome }) => outcome.status === 'ok')) return report;
+  const detail =
+    workload !== undefined
+      ? msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing')
+      : msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
+  // Another seed may have a successful operation, so earned_pass.ts decides over all of them.
+  const status = workload !== undefined && mustEarnPass === true ? 'not exercised' : 'unknown';
+  return { checks: report.checks.map((check) => ({ ...check, status, detail })), violations: [] };
+}
+
+/**
+ * Calls the scenario's `check`. Unless `isGuaranteed`, its violations are expected and do not fail the run.
+ */
+export function checkFinalState(
+  world: World,
+  { check }: CompleteScenario,
+  state: RunState,
+  isGuaranteed: boolean,
+): CheckReport {
+  if (check === undefined) return { checks: [], violations: [] };
+  const { trace, logs } = world;
+  const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
+  if (failures.length > 0 || reports.length === 0) {
+    const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
+    reports.push({
+      id: 'scenario/check',
+      guarantee: "The scenario's final assertion holds.",
+      ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
+      violations: failures.map((failure) => ({
+        ...failure,
+        atNs: trace.timesNs[failure.evidence?.at(-1) ?? -1] ?? trace.nowNs,
+      })),
+    });
+  }
+  const checks = reports.map((report) => resultOf(report, isGuaranteed));
+  const found = reports.flatMap(({ id, violations }) =>
+    violations.map((each) => createViolation(id, each, each.atNs)),
+  );
+  return isGuaranteed ? { checks, violations: found } : { checks, violations: [], expected: found };
+}
+
+function resultOf(
+  { violations, notGuaranteed, ...property }: PropertyReport,
+  isGuaranteed: boolean,
+): CheckResult {
+  if (violations.length > 0) return { ...property, status: isGuaranteed ? 'violated' : 'not guaranteed' };
+  return notGuaranteed === undefined
+    ? { ...property, status: 'passed' }
+    : { ...property, status: 'not guaranteed', detail: notGuaranteed };
+}
+
+/**
+ * Adds trace evidence to a violation that has none: the invocations of its operations, or else a new
+ * `violation` event.
+ */
+export function withEvidence(world: World, violation: Violation): Violation {
+  if (violation.evidence.length > 0) return violation;
+  const { trace } = world;
+  const mark = world.addEvent('violation', violation.id);
+  const invocations = new Map<number, number>();
+  if (violation.operations.length > 0)
+    for (const event of eventsOfKind(trace, 'invoke'))
+      invocations.set(trace.arg(event, argument('invoke', 'operation')), event);
+  const events = violation.operations.flatMap((operation) => invocations.get(operation) ?? []);
+  return { ...violation, evidence: events.length > 0 ? events : [mark] };
+}

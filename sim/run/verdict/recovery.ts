@@ -1,0 +1,37 @@
+/**
+ * How long a correct system may need once the faults are healed. A sender that doubles its delay after every
+ * failure has, after an outage of length D, a delay of up to D:
+ *
+ *     outage     |-----------------D-----------------|
+ *     attempts   x x  x    x        x                x                                   ok
+ *
+ * TCP retransmits like that, so it may take until 2 D to catch up. A client above TCP therefore sees an
+ * outage of up to 2 D, and may back off for as long again. The simulator knows TCP's timers, so the recovery
+ * phase waits for exactly those. It cannot know a client's timers, so the liveness deadline must allow for
+ * them.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import { tcpOf } from '../world/tcp_bridge.ts';
+import type { World } from '../world/world.ts';
+
+const deadlineMsMin = 30_000;
+
+/**
+ * Runs the world until TCP has retransmitted every segment that is waiting for its timer now, and until the
+ * slow DNS lookups have completed. It does not wait for keep-alive probes, because a program chooses their
+ * delay, like that of its own timers.
+ */
+export function awaitNetwork(world: World): void {
+  let dueNs = world.resolver.slowUntilNs;
+  for (const socket of tcpOf(world).live) dueNs = Math.max(dueNs, socket.retransmitNs);
+  if (dueNs > world.scheduler.nowNs) world.run(dueNs);
+}
+
+/**
+ * The default deadline of a liveness property: 2 D for a client's backoff plus D for its work, and at least
+ * 30 s. D is the length of the fault phase. It is never less than the scenario's own duration, so that
+ * shrinking a run does not tighten the deadline.
+ */
+export function livenessDeadlineMs({ faultsEndNs }: World, scenarioDurationMs: number): number {
+  return Math.max(deadlineMsMin, 3 * scenarioDurationMs, 3 * Math.ceil(faultsEndNs / nsPerMs));
+}

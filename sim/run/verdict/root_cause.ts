@@ -1,0 +1,36 @@
+/**
+ * Orders a run's violations so that the first is the one to fix. Reports, swarm groups and the shrinker all
+ * go by the first.
+ *
+ *     1  a program could not be simulated, so nothing else is reliable
+ *     2  a server failed before it listened, even if its clients gave up earlier
+ *     3  the workload's setup failed, so the workload never started
+ *     4  a service never became ready
+ *     5  all others, in the order of their checks
+ *
+ * Within 4 and 5, a process failure is placed before the first violation that occurred at the same time or
+ * later.
+ */
+import type { Property, Violation } from '../../trace/violation.ts';
+import { fullySimulated, noFailure } from '../machines/process.ts';
+import { setupCompletes } from '../workload/workload_phases.ts';
+import type { World } from '../world/world.ts';
+
+/** Violated by a service that does not finish booting. */
+export const readiness: Property = {
+  id: 'service/ready',
+  guarantee: 'Every service becomes ready and finishes its setup.',
+};
+
+/** Returns the same violations, root cause first. */
+export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {
+  const withId = ({ id }: Property): Violation[] => violations.filter((each) => each.id === id);
+  const failures = withId(noFailure);
+  const ordered = [...withId(readiness), ...violations].filter((each) => !failures.includes(each));
+  for (const failure of failures) {
+    const at = ordered.findIndex(({ id, atNs }) => id !== noFailure.id && atNs >= failure.atNs);
+    ordered.splice(at < 0 ? ordered.length : at, 0, failure);
+  }
+  const causes = failures.filter((each) => world.rootCauses.has(each));
+  return [...new Set([...withId(fullySimulated), ...causes, ...withId(setupCompletes), ...ordered])];
+}

@@ -1,0 +1,112 @@
+/** The workload's HTTP/1.1 client, on the world's TCP. Each request has a connection of its own. */
+import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
+import { UsageError } from '../../base/input.ts';
+import { TcpStream } from '../../world/tcp_stream.ts';
+import type { ProcessHost } from '../machines/process.ts';
+import { type Operation } from '../../checkers/history/operation.ts';
+
+/** An HTTP request, as recorded in the history. */
+export interface HttpRequest {
+  /** The HTTP method, such as `POST`. */
+  readonly method: string;
+  /** `http://HOST:PORT/PATH`. The name of a group stands for a random one of its machines. */
+  readonly url: string;
+  /** The request headers, by name. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The request body (default: none). */
+  readonly body?: string;
+}
+
+/** An HTTP response, as recorded in the history. The body is decoded as UTF-8. */
+export interface HttpResponse {
+  /** The HTTP status code. */
+  readonly status: number;
+  /** The response body as text. */
+  readonly body: string;
+}
+
+/**
+ * Sends a request. `then` gets `refused` if no connection was made, and `unknown` if it ended without a
+ * complete response. Returns a function that closes the connection. Throws UsageError if no machine has the
+ * URL's host.
+ */
+export function sendHttp(
+  host: ProcessHost,
+  { method, url, headers = {}, body = '' }: HttpRequest,
+  then: (result: HttpResponse | 'refused' | 'unknown') => void,
+): () => void {
+  const [, name = '', port = '80', path = '/'] = /^http:\/\/([^/:]+)(?::(\d+))?(\/\S*)?$/.exec(url) ?? [];
+  const machines = host.world.dns.resolve(name);
+  if (machines.length === 0)
+    throw new UsageError(
+      `client.fetch(): expected http://HOST:PORT/PATH with a host from \`machines\`, found "${url}".`,
+    );
+  const fields = {
+    host: `${name}:${port}`,
+    ...headers,
+    connection: 'close',
+    'content-length': fromText(body).length,
+  };
+  const lines = [
+    `${method} ${path} HTTP/1.1`,
+    ...Object.entries(fields).map((field) => field.join(': ')),
+    '',
+    body,
+  ];
+  let received = '';
+  const {
+    machine,
+    world: { recorder },
+  } = host;
+  const socket = host.tcp.connect({ machine: host.random.pick(machines), port: Number(port) });
+  recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: socket.local.port });
+  const stream = new TcpStream(socket, {
+    onData(bytes) {
+      if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
+      received += fromBytes(bytes);
+    },
+    onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
+  });
+  stream.write(toBytes(fromText(lines.join('\r\n'))));
+  return () => stream.close();
+}
+
+/**
+ * Returns null if the response is incomplete (RFC 9112, section 6.3). `received` has one byte per character.
+ */
+function parseResponse(received: string, method: string): HttpResponse | null {
+  const [head, code] = /^HTTP\/1\.[01] (\d{3})[^]*?\r\n\r\n/.exec(received) ?? [];
+  if (head === undefined) return null;
+  const [status, rest] = [Number(code), received.slice(head.length)];
+  if (status < 200) return parseResponse(rest, method);
+  if (method === 'HEAD' || status === 204 || status === 304) return { status, body: '' };
+  const length = Number(/^content-length: *(\d+)/im.exec(head)?.[1] ?? rest.length);
+  if (rest.length < length) return null;
+  const body = /^transfer-encoding:.*chunked/im.test(head) ? joinChunks(rest) : rest.slice(0, length);
+  return body === null ? null : { status, body: toText(body as ByteString) };
+}
+
+function joinChunks(chunks: string): string | null {
+  const header = /([\da-f]+).*\r\n/iy;
+  let body = '';
+  for (let match = header.exec(chunks); match !== null; match = header.exec(chunks)) {
+    const size = Number.parseInt(match[1] ?? '', 16);
+    if (size === 0) return body;
+    body += chunks.slice(header.lastIndex, header.lastIndex + size);
+    header.lastIndex += size + '\r\n'.length;
+  }
+  return null;
+}
+
+/** The response's HTTP status, if it is an error. An async workload may give a request any input. */
+export function errorStatusOf({ outcome }: Operation<unknown, unknown>): number | undefined {
+  if (outcome.status !== 'ok') return undefined;
+  const { status, statusCode } = Object(outcome.output) as Record<string, unknown>;
+  const code = statusCode ?? status;
+  return typeof code === 'number' && code >= 400 && code < 600 ? code : undefined;
+}
+
+/** Whether the response has an HTTP status from 500 on. Unlike a 404 or a 409, that is never an answer. */
+export function isServerError(operation: Operation<unknown, unknown>): boolean {
+  return (errorStatusOf(operation) ?? 0) >= 500;
+}

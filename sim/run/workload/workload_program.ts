@@ -1,0 +1,159 @@
+/**
+ * Workloads that are programs of some runtime, instead of scripts. The program runs on each client's machine
+ * and performs its operations itself. It reports their start and end, so they reach the same history, trace,
+ * progress check and shrinker as a script's.
+ *
+ *     program    operation(input) --+        +-- calls the service --+          +--> continues
+ *     world                         +- start-+                       +- result -+
+ *                                   invoke                           return, or a timeout
+ *
+ * A client keeps its process from the setup to the final reads, so connections and variables carry over.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import { checkInput } from '../../base/input.ts';
+import type { KeptOperations } from '../../trace/run_info.ts';
+import type { Script } from '../../world/script.ts';
+import {
+  type ClientLink,
+  type PendingOperation,
+  type ProgramWait,
+  type RequestOptions,
+  requestOptions,
+  type RequestResult,
+  type WorkloadPhase,
+} from './clients.ts';
+import { OperationLimit } from './partial_workload.ts';
+import type { ProcessHost } from '../machines/process.ts';
+import type { FaultInjector } from '../machines/fault_injector.ts';
+import { type World } from '../world/world.ts';
+
+/** A scenario's `workload` that runs as a program on each client's machine. `nodeWorkload` creates one. */
+export interface WorkloadProgram {
+  /** The runtime that executes it, such as `node`. */
+  readonly runtime: string;
+  /**
+   * Prepares one run.
+   * @internal
+   */
+  create(context: { readonly world: World; readonly injector: FaultInjector }): WorkloadRuntime;
+}
+
+/** Executes a workload program in one run. */
+export interface WorkloadRuntime {
+  /**
+   * Runs a phase in the host's process, and starts the program first if necessary. Returns a function that
+   * tells the program that the phase is over. Both are called from a callback of the host.
+   */
+  run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void;
+  /** Reports the violations that show only at the end of the run. */
+  report(): void;
+  /** Releases the runtime's resources outside the simulation. */
+  dispose(): void;
+}
+
+/** Returns the script of one phase, which hands the client to the program until the program returns. */
+export function* programScript(
+  runtime: WorkloadRuntime,
+  phase: WorkloadPhase,
+  kept?: readonly KeptOperations[],
+): Script {
+  const start: ProgramWait['start'] = (link) => {
+    const { host } = link;
+    const client = new ProgramClient(link, kept && new OperationLimit(kept));
+    const setOver = runtime.run(host, phase, client);
+    return { windDown: () => host.post(setOver), stop: () => (client.stop(), host.post(setOver)) };
+  };
+  yield { kind: 'program', start };
+}
+
+/**
+ * The delay of a sleep or a result that would otherwise take no time. A loop that retries an operation which
+ * fails at once would never let virtual time advance.
+ */
+const delayNsMin = nsPerMs;
+
+/** What a program can do in one phase. Each callback runs in an event of its own. */
+export class ProgramClient {
+  private readonly link: ClientLink;
+  private readonly limit: OperationLimit | undefined;
+  private pending = 0;
+  private isStopped = false;
+  /** Whether the program has nothing left to do once its pending operations have ended. */
+  private isFinishing = false;
+
+  constructor(link: ClientLink, limit: OperationLimit | undefined) {
+    this.link = link;
+    this.limit = limit;
+  }
+
+  get number(): number {
+    return this.link.client.number;
+  }
+
+  /** The value that the run drew from the scenario's `input`, if it has one. */
+  get input(): unknown {
+    return Reflect.get(this.link.client, 'input');
+  }
+
+  /**
+   * Records an operation. `start` must perform it and call `complete`, and `then` gets the recorded outcome.
+   * If the shrinker has removed the operation, `then` gets `refused` and `start` is not called. Neither is
+   * called after `stop`, or after the last operation that the shrinker kept.
+   */
+  operation(
+    input: unknown,
+    options: RequestOptions,
+    start: (complete: PendingOperation['complete']) => void,
+    then: (status: RequestResult['status']) => void,
+  ): void {
+    checkInput(requestOptions, options, 'client.operation()');
+    if (this.isStopped) return;
+    const { host } = this.link;
+    const { scheduler } = host.world;
+    const admission = this.limit?.admit() ?? { atNs: 0 };
+    if (admission === 'removed') return host.post(() => then('refused'));
+    if (admission === 'ended') return this.finish();
+    const invoke = (): void => {
+      if (this.isStopped) return;
+      const startNs = scheduler.nowNs;
+      this.link.invoke(
+        {
+          kind: 'operation',
+          input,
+          options,
+          send: (_, { event, complete }) => host.post(() => start(complete), 0, event),
+        },
+        ({ status }) => {
+          host.post(() => then(status), scheduler.nowNs === startNs ? delayNsMin : 0);
+          if (--this.pending === 0 && this.isFinishing) this.finish();
+        },
+      );
+    };
+    this.pending++;
+    if (admission.atNs > scheduler.nowNs) host.post(invoke, admission.atNs - scheduler.nowNs);
+    else invoke();
+  }
+
+  sleep(ms: number, then: () => void): void {
+    const { host } = this.link;
+    if (this.limit?.skipsSleep() === true) host.post(then);
+    else host.setTimer(Math.max(ms * nsPerMs, delayNsMin), then);
+  }
+
+  note(topic: string, data: unknown): void {
+    this.link.client.note(topic, data);
+  }
+
+  /** Ends the phase, as soon as no operation is pending. */
+  finish(): void {
+    this.isFinishing = true;
+    if (this.pending > 0 || this.isStopped) return;
+    this.stop();
+    this.link.onReturn();
+  }
+
+  /** No further operation starts. Those in progress still end, and the program gets their outcomes. */
+  stop(): void {
+    this.isStopped = true;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Finds the user's code in a stack trace. The result identifies a failure (see `violationKey`), so it must be
+ * the same on every host: paths are relative to their package.
+ */
+import type { SourceFile, SourceLine, SourceLocation } from '../../trace/violation.ts';
+
+/** Frames of the engine, or of detcd's bundle. A browser has only bundles. */
+const internalFrame = /[\\/]dist[\\/]program[\\/]|node:|https?:\/\/|blob:|<anonymous>[):]/;
+
+/**
+ * detcd's own `sim` directory, if it runs from its modules. Source maps remove `dist` from a compiled path.
+ */
+const ownRoot = /([^\s(:]*?)(?:[\\/]dist)?[\\/]sim[\\/]run[\\/]world[\\/]location\./
+  .exec(new Error().stack ?? '')?.[1]
+  ?.replace(/^\/+/, '/');
+
+function isUserFrame(line: string): boolean {
+  const isOwn = ownRoot !== undefined && /^(?:[\\/]dist)?[\\/]sim[\\/]/.test(line.split(ownRoot)[1] ?? '');
+  return /^\s+at .*:\d+/.test(line) && !internalFrame.test(line) && !isOwn;
+}
+
+/** Returns the frames of the user's code and of its packages, innermost first. */
+export function userFrames(stack = ''): string[] {
+  return stack
+    .split('\n')
+    .filter(isUserFrame)
+    .map((line) => line.trim());
+}
+
+let nameFile = (path: string): SourceFile => ({ file: path.replace(/.*[\\/]/, '') });
+
+/**
+ * Sets how the path or URL in a frame becomes a relative path. That needs a filesystem, which this layer does
+ * not have. The default keeps only the base name.
+ */
+export function setFileNaming(naming: typeof nameFile): void {
+  nameFile = naming;
+}
+
+interface Frame {
+  /** Empty for an anonymous function. */
+  readonly functionName: string;
+  readonly isAsync: boolean;
+  readonly isDependency: boolean;
+  readonly source: SourceLine;
+}
+
+/** V8 puts this before a frame that awaits the one above it. */
+const asyncMark = 'async ';
+
+/** Returns undefined for a frame of Node or detcd. */
+function parseUserFrame(text: string): Frame | undefined {
+  const call = text.trim().slice('at '.length);
+  const isAsync = call.startsWith(asyncMark);
+  const match = /^(?:(.*?) \()?(.*):(\d+):\d+\)?$/.exec(call.slice(isAsync ? asyncMark.length : 0));
+  if (match === null || !isUserFrame(text)) return undefined;
+  const [, functionName = '', path = '', line] = match;
+  const dependency = /.*node_modules[\\/](.*)/.exec(path)?.[1]?.replaceAll('\\', '/');
+  return {
+    functionName,
+    isAsync,
+    isDependency: dependency !== undefined,
+    source: { ...(dependency === undefined ? nameFile(path) : { file: dependency }), line: Number(line) },
+  };
+}
+
+/** Formats the frames of `userFrames` with relative paths, for a violation's details. */
+export function formatUserFrames(stack = ''): string[] {
+  return stack
+    .split('\n')
+    .flatMap((text) => parseUserFrame(text) ?? [])
+    .map(({ functionName, isAsync, source: { file, line } }) => {
+      const place = functionName === '' ? `${file}:${line}` : `${functionName} (${file}:${line})`;
+      return `at ${isAsync ? asyncMark : ''}${place}`;
+    });
+}
+
+/** Enough to get past an error factory and nested assertion helpers. More would split one bug needlessly. */
+const callersMax = 4;
+
+/** V8's default `Error.stackTraceLimit`. A stack of this length may have lost its outer frames. */
+const stackFramesMax = 10;
+
+/**
+ * Returns the innermost line of the user's own code with its callers, or else the innermost line of a
+ * dependency. Spread it into a violation.
+ */
+export function locate(stack = ''): { readonly location?: SourceLocation } {
+  const lines = stack.split('\n').filter((text) => /^\s+at /.test(text));
+  // A built-in such as `Array.forEach` does not end the user's call chain.
+  const frames = lines.filter((text) => !text.endsWith('(<anonymous>)')).map(parseUserFrame);
+  const start = frames.findIndex((frame) => frame?.isDependency === false);
+  if (start < 0) {
+    const location = frames.find((frame) => frame !== undefined)?.source;
+    return location === undefined ? {} : { location };
+  }
+  const [location, ...callers] = callChain(frames.slice(start), lines.length >= stackFramesMax);
+  return { location: { ...(location as SourceLine), ...(callers.length > 0 && { callers }) } };
+}
+
+/**
+ * Returns the lines that identify a failure, innermost first. It leaves out what varies between occurrences
+ * of one bug:
+ *
+ * - Everything from the first frame of Node, detcd or a dependency on. That is only what dispatched the call.
+ * - Async callers, except a direct one, which distinguishes the uses of an async assertion helper.
+ * - Recursive calls. If the recursion pushed frames off the stack, the chain ends at the recursive function,
+ *   because the depth decides which of its callers remain.
+ */
+function callChain(frames: readonly (Frame | undefined)[], mayBeTruncated: boolean): SourceLine[] {
+  const chain: SourceLine[] = [];
+  const functions: string[] = [];
+  let firstRecursive = Infinity;
+  for (const frame of frames) {
+    if (frame === undefined || frame.isDependency || (frame.isAsync && chain.length > 1)) return chain;
+    const { functionName, source } = frame;
+    const id = `${source.package ?? ''} ${source.file} ${functionName || source.line}`;
+    if (functions.includes(id)) firstRecursive = Math.min(firstRecursive, functions.indexOf(id));
+    else {
+      functions.push(id);
+      if (chain.push(source) > callersMax) return chain;
+    }
+  }
+  return mayBeTruncated ? chain.slice(0, firstRecursive + 1) : chain;
+}

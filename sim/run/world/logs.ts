@@ -1,0 +1,116 @@
+/** The lines that processes and clients log, indexed by topic for properties and checks. */
+import { nsPerMs } from '../../../core/limits.ts';
+import { type LogEntry, parseLogLine } from '../../trace/log_formats.ts';
+
+/** A logged line, with the fields of the object that was logged or of the line's JSON. */
+export interface LogRecord {
+  /** The name of the machine that logged the line. */
+  readonly machine: string;
+  /** The name of the process that logged it, if the machine has several. */
+  readonly process?: string;
+  /** True virtual time, whatever the machine's clock shows. */
+  readonly atMs: number;
+  /** The logged line. */
+  readonly text: string;
+  // The fields are the program's own, and a check should be able to use them without a cast.
+  // oxlint-disable-next-line typescript/no-explicit-any
+  readonly [field: string]: any;
+}
+
+/** What a workload recorded with `client.note(topic, data)`. */
+export interface ClientNote {
+  /** The client's number, starting at 1. */
+  readonly client: number;
+  /** The virtual time of the call, in nanoseconds. */
+  readonly ns: number;
+  /** The first argument of `note`. */
+  readonly topic: string;
+  /** The second argument of `note`. */
+  readonly data: unknown;
+}
+
+/** A line as it was logged. */
+export interface LogLine {
+  readonly machine: string;
+  readonly process?: string | undefined;
+  readonly atNs: number;
+  /** Its id in the trace. */
+  readonly event: number;
+  readonly text: string;
+  /** The JSON of the logged object. Without it, the fields are parsed from `text`. */
+  readonly fields?: string | undefined;
+}
+
+/** An object that is printed over more lines than this has no fields. */
+const continuationsMax = 200;
+
+/** All lines of a run. An invariant reads them after every event, so each topic scans each line only once. */
+export class Logs {
+  readonly lines: LogLine[] = [];
+  private readonly entries: (LogEntry & { readonly record: LogRecord })[] = [];
+  private readonly topics = new Map<string, { scanned: number; readonly found: LogRecord[] }>();
+
+  add(line: LogLine): void {
+    this.lines.push(line);
+  }
+
+  /** See `RunState.logs`. */
+  find(topic = ''): LogRecord[] {
+    const index = this.topics.get(topic) ?? { scanned: 0, found: [] };
+    this.topics.set(topic, index);
+    const matches = (text: string): boolean =>
+      text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
+    for (; index.scanned < this.lines.length; index.scanned++) {
+      const { headings, record } = this.entryAt(index.scanned);
+      if (topic === '' || headings.some(matches)) index.found.push(record);
+    }
+    return [...index.found];
+  }
+
+  /** Returns the line behind a record that `find` returned. */
+  lineOf(record: LogRecord): LogLine | undefined {
+    return this.lines[this.entries.findIndex((entry) => entry.record === record)];
+  }
+
+  /** Returns the trace events of a topic's lines. */
+  eventsOf(topic: string): number[] {
+    const found = new Set(this.find(topic));
+    return this.lines.filter((_, at) => found.has(this.entryAt(at).record)).map(({ event }) => event);
+  }
+
+  /** The topics that were read, with their numbers of lines. */
+  get topicsRead(): { readonly topic: string; readonly count: number }[] {
+    return [...this.topics].map(([topic, { found }]) => ({ topic, count: found.length }));
+  }
+
+  /** The message of every line, without prefixes and colours. */
+  messages(): string[] {
+    return this.lines.map((_, at) => this.entryAt(at).message);
+  }
+
+  /** Returns the first line of a machine's last log entry up to `atMs`. That usually says why it exited. */
+  lastLineOf(machine: string, atMs: number): string {
+    const line = this.lines.findLast((each) => each.machine === machine && each.atNs / nsPerMs <= atMs);
+    return line?.text.split('\n', 1)[0] ?? '(no output)';
+  }
+
+  private entryAt(at: number): LogEntry & { readonly record: LogRecord } {
+    const known = this.entries[at];
+    if (known !== undefined) return known;
+    const { machine, process, atNs, text, fields } = this.lines[at] as LogLine;
+    const following = (): string[] => {
+      const next = this.lines.slice(at + 1, at + 1 + continuationsMax);
+      const end = next.findIndex((line) => line.machine !== machine || line.atNs !== atNs);
+      return next.slice(0, end < 0 ? next.length : end).map((line) => line.text);
+    };
+    const entry = parseLogLine(text, fields, following);
+    const record = {
+      machine,
+      ...(process !== undefined && { process }),
+      atMs: atNs / nsPerMs,
+      text,
+      ...entry.fields,
+    };
+    return (this.entries[at] = { ...entry, record });
+  }
+}

@@ -1,0 +1,213 @@
+/**
+ * Captures what a run's trace leaves out: source lines, the bytes on each TCP connection, the contents of
+ * datagrams and files, the services' own events, and what a failing property read. sim/explain interprets it.
+ *
+ * A world has a recorder only in a replay that asks for one. The recorder is passive. It adds nothing to the
+ * trace, schedules nothing and draws no random number, so the replay has the digest of the original run.
+ */
+import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
+import type { StructuredMessage } from '../../base/message.ts';
+import { Kind, type statusNames } from '../../trace/kinds.ts';
+import type { LockWait, SqlFacts } from '../../trace/sql.ts';
+import type { Trace } from '../../trace/trace.ts';
+import type { SourceLine } from '../../trace/violation.ts';
+import { locate } from './location.ts';
+
+/** When something happened that is not a trace event. */
+export interface Moment {
+  readonly atNs: number;
+  /** Its place among the trace's events: 7.5 is after event 7 and before event 8. */
+  readonly order: number;
+  /** The trace event that the machine was handling. */
+  readonly cause: number;
+}
+
+/** One write to a connection, or one read from it. */
+export interface Transfer extends Moment {
+  /** The number of bytes that were written, or read, up to and including this transfer. */
+  readonly end: number;
+  readonly source?: SourceLine | undefined;
+}
+
+/** One end of a connection. */
+interface Address {
+  readonly machine: number;
+  readonly port: number | string;
+}
+
+/** One direction of a TCP connection. */
+export interface ByteStream {
+  readonly from: Address;
+  readonly to: Address;
+  /** The bytes of the writes, as far as they fit the limit. */
+  readonly chunks: ByteString[];
+  readonly writes: Transfer[];
+  readonly reads: Transfer[];
+}
+
+/** Header names and values. */
+export type HeaderList = readonly (readonly [string, string])[];
+
+/** What a runtime knows about one of its process's HTTP or gRPC calls. It reports each fact as it learns it. */
+export interface CallFacts {
+  readonly description?: string;
+  /** The local port of the connection that carries it. */
+  readonly port?: number | string;
+  /** Its HTTP/2 stream. HTTP/2 compresses headers, so the runtime reports those too. */
+  readonly stream?: number;
+  readonly requestHeaders?: HeaderList;
+  readonly responseHeaders?: HeaderList;
+  /** Set if the call is a SQL statement. */
+  readonly sql?: SqlFacts;
+  /** How it ended for the caller. */
+  readonly outcome?: { readonly status: (typeof statusNames)[number]; readonly text: string };
+}
+
+/** A call, from its start. */
+export interface RecordedCall extends Moment {
+  readonly lane: number;
+  /** Its `invoke` event, or -1. */
+  readonly event: number;
+  readonly source: SourceLine | undefined;
+  facts: CallFacts;
+  /** When it was given its connection, and when it ended. */
+  linked?: Moment;
+  ended?: Moment;
+}
+
+/** What a property read: the lines of a log topic, a file, or the result of a SQL query. */
+export type StateRead =
+  { readonly topic: string } | { readonly lane: number; readonly path: string } | { readonly sql: string };
+
+/** Something that a service reported. */
+interface RecordedServiceEvent extends Moment {
+  readonly lane: number;
+  readonly label: StructuredMessage;
+  readonly lockWait?: LockWait;
+  /** Set if a `preempt` fault stalled a goroutine. */
+  readonly isStall?: true;
+}
+
+/** The machine that something happens on. */
+interface Actor {
+  readonly number: number;
+  readonly cause: number;
+}
+
+/** Bytes beyond this total are counted but not kept. */
+const bytesMax = 64 * 1024 * 1024;
+const fileBytesMax = 256;
+const momentsPerEventMax = 1_048_576;
+
+/** The captured detail of one run. */
+export class Recorder {
+  /** By trace event. */
+  readonly sources = new Map<number, SourceLine>();
+  /** The contents of datagrams, by `send` event. */
+  readonly datagrams = new Map<number, unknown>();
+  /** The first bytes of each write to a file, by `write` event. */
+  readonly fileWrites = new Map<number, ByteString>();
+  readonly streams = new Map<string, ByteStream>();
+  /** The clients whose calls the trace has as operations. The bytes on their connections add nothing. */
+  readonly traced = new Set<number>();
+  readonly calls: RecordedCall[] = [];
+  readonly serviceEvents: RecordedServiceEvent[] = [];
+  /** By property id: what its last failing call read. */
+  readonly failedReads = new Map<string, readonly StateRead[]>();
+  /** What the property that is being evaluated has read so far. */
+  reads: StateRead[] = [];
+  /** Whether runtimes should report source lines, which is the expensive part. */
+  readonly hasSources: boolean;
+  private readonly trace: Trace;
+  private readonly linesByFrame = new Map<string, SourceLine | undefined>();
+  private source: SourceLine | undefined;
+  private bytes = 0;
+  private lastOrder = -1;
+
+  constructor(trace: Trace, hasSources: boolean) {
+    this.trace = trace;
+    this.hasSources = hasSources;
+  }
+
+  /** Attributes all that `work` records to the innermost line of the user's code in a stack trace. */
+  at<Result>(stack: string, work: () => Result): Result {
+    if (!this.linesByFrame.has(stack)) {
+      const { callers: _, ...line } = locate(stack).location ?? { file: '', line: 0 };
+      this.linesByFrame.set(stack, line.line > 0 ? line : undefined);
+    }
+    const [outer, first, source] = [this.source, this.trace.length, this.linesByFrame.get(stack)];
+    const { trace } = this;
+    this.source = source;
+    try {
+      return work();
+    } finally {
+      this.source = outer;
+      // A fault that lands inside the call, and what follows from it, is not the program's doing.
+      for (let event = first; event < trace.length && trace.kinds[event] !== Kind.fault; event++)
+        if (source !== undefined) this.sources.set(event, source);
+    }
+  }
+
+  /** Called when a process writes to a connection, before any segment is sent. */
+  onWrite(actor: Actor, from: Address, to: Address, bytes: Uint8Array): void {
+    const { chunks, writes } = this.streamOf(from, to);
+    this.bytes += bytes.length;
+    if (this.bytes <= bytesMax) chunks.push(fromBytes(bytes));
+    writes.push({ ...this.now(actor), end: (writes.at(-1)?.end ?? 0) + bytes.length, source: this.source });
+  }
+
+  /** Called just before a process is given the next bytes of a connection. */
+  onRead(actor: Actor, from: Address, to: Address, count: number): void {
+    const { reads } = this.streamOf(from, to);
+    reads.push({ ...this.now(actor), end: (reads.at(-1)?.end ?? 0) + count });
+  }
+
+  /** Called for each write to a file. */
+  onFileWrite(event: number, bytes: Uint8Array): void {
+    this.fileWrites.set(event, fromBytes(bytes, 0, Math.min(bytes.length, fileBytesMax)));
+  }
+
+  /** Starts a call. `event` is its `invoke`, which defaults to the machine's newest event if that is one. */
+  beginCall(actor: Actor, event = this.newestInvoke(actor.number)): RecordedCall {
+    const call = { ...this.now(actor), lane: actor.number, event, source: this.source, facts: {} };
+    this.calls.push(call);
+    return call;
+  }
+
+  /** Adds to what is known about a call. Response headers accumulate, because trailers follow them. */
+  addFacts(actor: Actor, call: RecordedCall, facts: CallFacts): void {
+    const responseHeaders = [...(call.facts.responseHeaders ?? []), ...(facts.responseHeaders ?? [])];
+    call.facts = { ...call.facts, ...facts, responseHeaders };
+    if (facts.port !== undefined) call.linked = this.now(actor);
+    if (facts.outcome !== undefined) call.ended = this.now(actor);
+  }
+
+  /** See `World.addServiceEvent`. */
+  addServiceEvent(actor: Actor, label: StructuredMessage, lockWait?: LockWait): void {
+    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, ...(lockWait && { lockWait }) });
+  }
+
+  /** Called when a `preempt` fault stalls a goroutine. */
+  addStall(actor: Actor, label: StructuredMessage): void {
+    this.serviceEvents.push({ ...this.now(actor), lane: actor.number, label, isStall: true });
+  }
+
+  /** Returns the direction of a connection in which `from` writes. */
+  streamOf(from: Address, to: Address): ByteStream {
+    const key = `${from.machine}:${from.port} ${to.machine}:${to.port}`;
+    const stream = this.streams.get(key) ?? { from, to, chunks: [], writes: [], reads: [] };
+    this.streams.set(key, stream);
+    return stream;
+  }
+
+  private newestInvoke(lane: number): number {
+    const { kinds, lanes, length } = this.trace;
+    const isNew = this.calls.at(-1)?.event !== length - 1;
+    return isNew && kinds[length - 1] === Kind.invoke && lanes[length - 1] === lane ? length - 1 : -1;
+  }
+
+  private now({ cause }: Actor): Moment {
+    this.lastOrder = Math.max(this.lastOrder, this.trace.length - 1) + 1 / momentsPerEventMax;
+    return { atNs: this.trace.nowNs, order: this.lastOrder, cause };
+  }
+}

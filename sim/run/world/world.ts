@@ -1,0 +1,473 @@
+/**
+ * The world of one run: scheduler, network, random streams and trace, and the only event loop.
+ *
+ * Endpoints are numbered from 1: the machines, then the workload's clients. An endpoint's number is also its
+ * lane in the trace. Lane 0 belongs to the world.
+ *
+ *     take the next event -> move the clock -> pass it to its endpoint -> call the observers
+ *
+ * Only (time, sequence) decides which event is next, and every event is handled synchronously.
+ */
+import type { RunWarning } from '../../trace/run_info.ts';
+import { nsPerMs } from '../../../core/limits.ts';
+import { Kind, customMessageTypes } from '../../trace/kinds.ts';
+import { type StructuredMessage, verbatim } from '../../base/message.ts';
+import type { Lane } from '../../base/lane.ts';
+import { Trace } from '../../trace/trace.ts';
+import {
+  createViolation,
+  type Property,
+  type Violation,
+  type ViolationContext,
+  violationKey,
+} from '../../trace/violation.ts';
+import { Boundaries, type Boundary, type PassedBoundary } from '../../world/boundaries.ts';
+import { type Dns, Resolver } from '../../world/dns.ts';
+import { type LinkParameters, VirtualNetwork } from '../../world/network.ts';
+import { RandomStream } from '../../world/random.ts';
+import {
+  type BoundaryWait,
+  isBoundaryWait,
+  type Script,
+  ScriptRunner,
+  type ScriptWait,
+  wakeDelayNs,
+} from '../../world/script.ts';
+import { Scheduler } from '../../world/time.ts';
+import { type ClientNote, Logs } from './logs.ts';
+import type { Recorder } from './recorder.ts';
+
+/** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
+export const WorldEvent = {
+  /** target: machine, a: token, b: incarnation */
+  machineTimer: 0,
+  /** target: machine, a: sync id */
+  diskDone: 1,
+  /** target: machine, a: trace event of the completion, payload: a SyncCompletion deferred by a pause */
+  syncCallback: 2,
+  /** target: machine, b: incarnation */
+  boot: 3,
+  /** target: machine, payload: a function, deferred while the machine is paused */
+  machineTask: 4,
+  /** a: 1 if it belongs to the nemesis, payload: a function, never deferred */
+  task: 5,
+} as const;
+export const ownEvents = 6;
+
+/** Receives the events that target an endpoint. */
+export interface Endpoint {
+  onEvent(kind: number, a: number, b: number, payload: unknown, target: number): void;
+}
+
+/** The endpoints of a world. */
+export interface Topology {
+  /** Indexed by endpoint. */
+  readonly lanes: readonly Lane[];
+  readonly dns: Dns;
+  readonly sizes: { readonly machines: number; readonly clients: number };
+}
+
+/** A service's place in one run. */
+export interface MachineGroup {
+  /** Its key in the scenario's `machines`. */
+  readonly name: string;
+  /** The numbers of the machines that boot. They are consecutive. */
+  readonly members: readonly number[];
+  /** The same, followed by the spares. */
+  readonly machines: readonly number[];
+  /** Whether the workload targets it. */
+  readonly isPrimary: boolean;
+  /**
+   * Whether the run uses this service's own `clients`, if it has any. True if the service is primary and the
+   * workload is not a program.
+   */
+  readonly providesClients: boolean;
+}
+
+/** A process that exited by itself. */
+export interface ProcessExit {
+  /** The machine's name. */
+  readonly machine: string;
+  /** The process's name, if the machine has several. */
+  readonly process?: string;
+  /** True virtual time. */
+  readonly atMs: number;
+  /** The exit code. As in a shell, 128 + N means that signal N ended the process. */
+  readonly code: number;
+}
+
+/** A process that ended after SIGTERM. */
+export interface Shutdown extends ProcessExit {
+  /** The time from SIGTERM to the end. */
+  readonly durationMs: number;
+  /** Whether it outlived its grace period. */
+  readonly wasKilled: boolean;
+}
+
+/**
+ * The workload continues this long after an invariant is violated, so that the history shows the
+ * consequences.
+ */
+const violationGraceNs = 3000 * nsPerMs;
+
+/** Returns the random stream from which all others of a world derive. */
+export function rootStream(worldSeed: string): RandomStream {
+  return new RandomStream(`detcd/${worldSeed}`);
+}
+
+/** Everything that the machines of a run share. */
+export class World implements Topology {
+  /** @internal */
+  readonly lanes: readonly Lane[];
+  /** Resolves the names of machines and groups. */
+  readonly dns: Dns;
+  /** Resolves names as a program does, subject to DNS faults. */
+  readonly resolver: Resolver;
+  /** @internal */
+  readonly sizes: Topology['sizes'];
+  /** The run's root random stream. Use `fork` to derive a stream of your own. */
+  readonly random: RandomStream;
+  /** @internal */
+  readonly scheduler = new Scheduler();
+  /** @internal */
+  readonly trace = new Trace();
+  /** @internal */
+  readonly boundaries = new Boundaries(this.scheduler);
+  /** @internal */
+  readonly network: VirtualNetwork;
+  /** The parameters of a link without faults. */
+  readonly links: LinkParameters;
+  /**
+   * Indexed by endpoint. A machine adds itself when it is created.
+   * @internal
+   */
+  readonly endpoints: Endpoint[] = [];
+  /**
+   * Indexed by endpoint. A service with a fast path receives its endpoints' events in their place.
+   * @internal
+   */
+  readonly routes: Endpoint[] = [];
+  /** @internal */
+  readonly logs = new Logs();
+  /** @internal */
+  readonly notes: ClientNote[] = [];
+  /** @internal */
+  readonly exits: ProcessExit[] = [];
+  /** @internal */
+  readonly shutdowns: Shutdown[] = [];
+  /** @internal */
+  readonly reachedGoals = new Set<string>();
+  /**
+   * The properties that are checked during the run, by id.
+   * @internal
+   */
+  readonly properties = new Map<string, Property>();
+  /** @internal */
+  readonly violations: Violation[] = [];
+  /**
+   * The failures of servers that never listened. They cause other violations, so they are reported before
+   * those.
+   * @internal
+   */
+  readonly rootCauses = new Set<Violation>();
+  /** @internal */
+  readonly counts = {
+    crashes: 0,
+    elections: 0,
+    sent: 0,
+    delivered: 0,
+    dropped: 0,
+    operations: { ok: 0, fail: 0, unknown: 0 },
+  };
+  /**
+   * Names of message types, numbered in the trace from `customMessageTypes.first`.
+   * @internal
+   */
+  readonly messageTypes: string[] = [];
+  /** See `RunInfo.warnings`. */
+  readonly warnings = new Map<string, RunWarning>();
+  /**
+   * Set only in a replay that captures detail for an explanation.
+   * @internal
+   */
+  recorder: Recorder | null = null;
+  /**
+   * See `RunInfo.modules`.
+   * @internal
+   */
+  readonly modules = new Set<string>();
+  /**
+   * See `RunParameters.modules`.
+   * @internal
+   */
+  recordedModules: readonly string[] | undefined;
+  /**
+   * See `RunInfo.stalledLines`.
+   * @internal
+   */
+  readonly stalledLines = new Set<string>();
+  /** When the fault phase ends. */
+  faultsEndNs = Infinity;
+  /** When all faults were healed. Infinity until then. */
+  healedNs = Infinity;
+  /**
+   * Whether the run has reached its checks. See `end`.
+   * @internal
+   */
+  isOver = false;
+  private readonly observers: (() => void)[] = [];
+  private readonly bootRandom: RandomStream;
+  private isNemesisStopped = false;
+  /** The functions that cancel the pending calls of `scheduleFaultAtBoundary`. */
+  private readonly boundaryWaits = new Set<() => void>();
+  private operationCount = 0;
+
+  /** @internal */
+  constructor(seed: string, { lanes, dns, sizes }: Topology, links: LinkParameters) {
+    this.lanes = lanes;
+    this.dns = dns;
+    this.sizes = sizes;
+    this.links = links;
+    this.random = rootStream(seed);
+    this.resolver = new Resolver(dns, this.random, () => this.scheduler.nowNs);
+    this.bootRandom = this.random.fork('boot');
+    this.network = new VirtualNetwork(lanes.length - 1, links, this.random, (endpoint) =>
+      this.nameOf(endpoint),
+    );
+  }
+
+  /** Returns the name of a machine or client, such as `worker-2` or `c1`. */
+  nameOf(endpoint: number): string {
+    return this.lanes[endpoint]?.name ?? `#${endpoint}`;
+  }
+
+  /** @internal */
+  endpointOfClient(client: number): number {
+    return this.sizes.machines + client;
+  }
+
+  /**
+   * Draws the delay of a machine's first boot, so that machines do not start in lockstep.
+   * @internal
+   */
+  drawBootDelayNs(): number {
+    return this.bootRandom.between(1, 50) * nsPerMs;
+  }
+
+  // --- the event loop
+
+  /**
+   * Handles the next event.
+   * @internal
+   */
+  step(): void {
+    const { scheduler, observers } = this;
+    scheduler.next();
+    this.trace.nowNs = scheduler.nowNs;
+    const { kind, target, payload } = scheduler;
+    if (kind === WorldEvent.task) (payload as () => void)();
+    else
+      (this.routes[target] ?? this.endpoints[target])?.onEvent(
+        kind,
+        scheduler.a,
+        scheduler.b,
+        payload,
+        target,
+      );
+    this.boundaries.endTurn();
+    for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
+  }
+
+  /** Handles events up to and including `untilNs`, or until `stop` returns true after one. */
+  run(untilNs: number, stop: (() => boolean) | null = null): void {
+    const { scheduler, trace } = this;
+    while (scheduler.nextNs <= untilNs) {
+      this.step();
+      if (stop !== null && stop()) return;
+    }
+    if (stop === null && untilNs !== Infinity) {
+      scheduler.nowNs = untilNs;
+      trace.nowNs = untilNs;
+    }
+  }
+
+  /**
+   * Ends the run. A check may still query a server, which takes events and time. So that the check sees one
+   * instant of the run, only the `servers` handle events from now on, and no observer is called.
+   * @internal
+   */
+  end(servers: readonly number[]): void {
+    this.isOver = true;
+    this.observers.length = 0;
+    for (const { id } of this.lanes)
+      if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
+  }
+
+  /** Calls `observer` after every event. */
+  observe(observer: () => void): void {
+    this.observers.push(observer);
+  }
+
+  /** Runs a task after a delay in true time, whatever happens to any machine. */
+  after(delayNs: number, task: () => void): void {
+    this.scheduler.schedule(this.scheduler.nowNs + delayNs, WorldEvent.task, 0, 0, 0, task);
+  }
+
+  // --- the nemesis
+
+  /**
+   * Runs `inject` before all ordinary events of the same time. That is why a replay equals the scripted run.
+   * @internal
+   */
+  scheduleFault(atNs: number, inject: () => void): void {
+    this.scheduler.scheduleFault(atNs, WorldEvent.task, 1, inject);
+  }
+
+  /**
+   * Runs `inject` at the first I/O boundary that matches. Returns a function that cancels the wait, and
+   * returns whether it was still pending.
+   * @internal
+   */
+  scheduleFaultAtBoundary(
+    matches: (boundary: PassedBoundary) => boolean,
+    inject: (boundary: Boundary) => void,
+  ): () => boolean {
+    const stopListening = this.boundaries.listen((boundary) => {
+      if (matches(boundary) && cancel()) inject(boundary);
+    });
+    const cancel = (): boolean => {
+      stopListening();
+      return this.boundaryWaits.delete(cancel);
+    };
+    this.boundaryWaits.add(cancel);
+    return cancel;
+  }
+
+  /**
+   * Runs a fault script. Several can run at the same time.
+   * @internal
+   */
+  startNemesis(script: Script, delayNs = 0): void {
+    if (this.isNemesisStopped) return;
+    const { scheduler } = this;
+    const runner = new ScriptRunner(script);
+    // A replay applies a fault without a trigger before all events of its time. At a boundary, some of those
+    // have already run, so the script cannot wake up again at the same time.
+    const timeAfter = (ns: number): number =>
+      scheduler.nowNs + (this.boundaries.current === null ? ns : Math.max(1, ns));
+    const proceed = (wait: ScriptWait | null): void => {
+      if (wait === null) return;
+      if (isBoundaryWait(wait)) awaitBoundary(wait);
+      else this.scheduleFault(timeAfter(wakeDelayNs(wait)), wake);
+    };
+    const awaitBoundary = ({ matches, timeoutNs }: BoundaryWait): void => {
+      const resume = (boundary: Boundary | null): void => proceed(runner.resume(scheduler.nowNs, boundary));
+      const cancel = this.scheduleFaultAtBoundary(matches, resume);
+      if (timeoutNs < Infinity) this.scheduleFault(timeAfter(timeoutNs), () => cancel() && resume(null));
+    };
+    const wake = (): void => proceed(runner.wake(scheduler.nowNs));
+    this.scheduleFault(scheduler.nowNs + delayNs, wake);
+  }
+
+  /**
+   * Ends all fault scripts and cancels the faults that are scheduled.
+   * @internal
+   */
+  stopNemesis(): void {
+    this.isNemesisStopped = true;
+    // Even an event without effect would end a `run` with a condition earlier than in a replay, which lacks it.
+    this.scheduler.takeOut((kind, _, a) => kind === WorldEvent.task && a === 1);
+    for (const cancel of this.boundaryWaits) cancel();
+  }
+
+  /**
+   * Ends the fault phase soon, because what follows a violated invariant is mostly noise.
+   * @internal
+   */
+  endFaultsEarly(): void {
+    this.faultsEndNs = Math.min(this.faultsEndNs, this.scheduler.nowNs + violationGraceNs);
+  }
+
+  // --- recording
+
+  /** Adds an event with a string to the world's lane, and returns its id. */
+  addEvent(kind: 'fault' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
+    return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
+  }
+
+  /**
+   * Records a client's `note`.
+   * @internal
+   */
+  addClientNote(client: number, topic: string, data: unknown, cause = -1): void {
+    const ns = this.scheduler.nowNs;
+    this.notes.push({ client, ns, topic, data });
+    const text = `${topic} ${JSON.stringify(data)}`;
+    this.logs.add({
+      machine: `c${client}`,
+      atNs: ns,
+      text,
+      event: this.addEvent('note', `c${client} ${text}`, cause),
+    });
+  }
+
+  /**
+   * Reports something that a service did and that could explain a failure, such as `lease 7 expired`. `machine`
+   * is a machine's number. The event appears in the failure's explanation, and never changes the run or its
+   * digest.
+   */
+  addServiceEvent(machine: number, description: string | StructuredMessage): void {
+    this.recorder?.addServiceEvent(
+      { number: machine, cause: this.trace.length - 1 },
+      typeof description === 'string' ? verbatim(description) : description,
+    );
+  }
+
+  /** Marks a coverage goal as reached. */
+  reached(goal: string): void {
+    if (this.reachedGoals.has(goal)) return;
+    this.reachedGoals.add(goal);
+    this.addEvent('sometimes', goal);
+  }
+
+  /** Lists a property in the verdict, even if it is never violated. */
+  declare({ id, guarantee }: Property): void {
+    this.properties.set(id, { id, guarantee });
+  }
+
+  /** Records a violation now, unless the run already has one with the same `violationKey`. */
+  report(property: Property, message: StructuredMessage, context: ViolationContext = {}): void {
+    this.declare(property);
+    const violation = createViolation(property.id, message, this.scheduler.nowNs, context);
+    if (this.violations.some((known) => violationKey(known) === violationKey(violation))) return;
+    const event = this.addEvent('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
+    this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
+  }
+
+  /** Records a warning, unless the run already has an equal one. It is not part of the trace. */
+  warn(message: StructuredMessage, { location }: Pick<RunWarning, 'location'> = {}): void {
+    const key = JSON.stringify([message.messageId, message.fields]);
+    if (!this.warnings.has(key)) this.warnings.set(key, { ...message, ...(location && { location }) });
+  }
+
+  /**
+   * Returns the number that stands for a message type in the trace.
+   * @internal
+   */
+  messageTypeNumber(name: string): number {
+    const known = this.messageTypes.indexOf(name);
+    if (known >= 0) return customMessageTypes.first + known;
+    // The last number is shared by all types that come later.
+    const number = Math.min(this.messageTypes.length, customMessageTypes.count - 1);
+    this.messageTypes[number] = number === customMessageTypes.count - 1 ? 'other' : name;
+    return customMessageTypes.first + number;
+  }
+
+  /**
+   * Returns an id for an operation in the trace. All clients and runtimes share one sequence.
+   * @internal
+   */
+  nextOperationId(): number {
+    return this.operationCount++;
+  }
+}

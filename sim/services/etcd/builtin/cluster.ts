@@ -1,0 +1,216 @@
+/** A cluster of detcd's own etcd, and the routing of its events. */
+import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
+import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
+import { BaseCluster } from '../cluster/base_cluster.ts';
+import { ClusterFaultContext } from './cluster_fault_context.ts';
+import { memberConfigs, MemberProcess } from './member/process.ts';
+import type { PeerResponseEnvelope, PeerCallEnvelope, StreamEnvelope } from './member/streams.ts';
+import {
+  type DamagedFrame,
+  type RequestEnvelope,
+  type ResponseEnvelope,
+  type SnapshotEnvelope,
+  Transport,
+} from './member/transport.ts';
+import { Ev, World, type WorldOptions } from '../state/world.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+
+export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
+  readonly faultContext: ClusterFaultContext;
+  /** The liveness checker. Its `check` is called after the first event at or after `nextNs`. */
+  liveness: { readonly nextNs: number; check(nowNs: number): void } = {
+    nextNs: Infinity,
+    check: () => undefined,
+  };
+  private readonly transport: Transport;
+
+  constructor(shared: SharedWorld, injector: FaultInjector, options: WorldOptions) {
+    const world = new World(shared, options);
+    const transport = new Transport(world);
+    const processes = memberConfigs(options).map((config) => new MemberProcess(world, transport, config));
+    super(world, injector, processes, transport);
+    this.transport = transport;
+    this.faultContext = new ClusterFaultContext(world, transport, processes, this.clients, this.copies);
+    const { v2, v2Watches } = world;
+    v2.sender = (member, call, request) => processes[member - 1]?.v2Request(call, request) ?? false;
+    v2Watches.opener = (member, request) => processes[member - 1]?.v2Watch(request) ?? null;
+    for (const { number } of processes) shared.routes[number] = this;
+    for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
+    shared.observe(() => this.check());
+  }
+
+  sendRead(via: number, key: string): number {
+    return this.faultContext.sendRead(via, key);
+  }
+
+  // --- Checking and routing events
+
+  private check(): void {
+    const { nowNs } = this.world.scheduler;
+    if (nowNs >= this.liveness.nextNs) this.liveness.check(nowNs);
+    if (this.hasNewViolations) this.traceViolations();
+  }
+
+  onEvent(kind: number, a: number, b: number, payload: unknown, target: number): void {
+    switch (kind) {
+      case Ev.message:
+      case Ev.messageCopy:
+        this.deliver(kind, target, a, b, payload);
+        return;
+      case Ev.machineTimer:
+      case Ev.machineTask:
+      case Ev.diskDone:
+      case Ev.syncCallback:
+        this.process(target).onEvent(kind, a, b, payload);
+        return;
+      case Ev.request:
+        this.deliverRequest(target, a, b, payload as RequestEnvelope);
+        return;
+      case Ev.response:
+        this.deliverResponse(target, a, b, payload as ResponseEnvelope);
+        return;
+      case Ev.clientTimer:
+        this.client(target).timer(a, b);
+        return;
+      case Ev.clientWake:
+        this.client(target).wake(a);
+        return;
+      case Ev.clientTake:
+        this.client(target).takeOne(a);
+        return;
+      default:
+        this.dispatchRare(kind, target, a, b, payload);
+    }
+  }
+
+  private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
+    if (kind === Ev.boot) {
+      if (!this.copies.postponesStart(target, b)) this.process(target).boot(b);
+    } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
+    else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
+    else if (kind === Ev.peerResponse)
+      this.deliverPeerResponse(target, a, b, payload as PeerResponseEnvelope);
+    else if (kind === Ev.stream) this.deliverFrame(target, payload as StreamEnvelope);
+    else if (kind === Ev.corrupted) this.transport.corruption.arrive(target, a, b, payload as DamagedFrame);
+    else if (kind === Ev.snapshotSent) this.process(target).snapshotSent(a, b, payload as boolean);
+  }
+
+  /**
+   * Returns the process that currently receives Raft messages for a member's address. If that member is down,
+   * it may be another member that has taken over the address.
+   */
+  private at(address: number): MemberProcess {
+    const process = this.process(address);
+    const standIn = process.isUp ? 0 : this.world.standInOf(address);
+    return standIn > 0 && this.process(standIn).isUp ? this.process(standIn) : process;
+  }
+
+  private deliver(kind: number, to: number, sendEvent: number, from: number, payload: unknown): void {
+    const process = this.at(to);
+    if (process.defer(kind, sendEvent, from, payload)) return;
+    const message = this.transport.arrive(
+      process.number,
+      sendEvent,
+      from,
+      payload,
+      kind === Ev.messageCopy,
+      process.isUp,
+    );
+    if (message !== null) process.message(message, this.transport.arrivalEvent);
+  }
+
+  private deliverSnapshot(to: number, sendEvent: number, from: number, envelope: SnapshotEnvelope): void {
+    const process = this.process(to);
+    if (process.defer(Ev.snapshot, sendEvent, from, envelope)) return;
+    const message = this.transport.arriveSnapshot(to, sendEvent, from, envelope, process.isUp);
+    if (message !== null) process.snapshot(message, envelope.database, this.transport.arrivalEvent);
+  }
+
+  private deliverPeerCall(to: number, sendEvent: number, envelope: PeerCallEnvelope): void {
+    const process = this.process(to);
+    if (process.defer(Ev.peerRequest, sendEvent, envelope.from, envelope)) return;
+    const id = this.transport.peers.arrive(to, envelope, process.isUp);
+    if (id !== null) process.peerRequest(id, envelope.from, envelope.call, sendEvent);
+  }
+
+  private deliverPeerResponse(
+    to: number,
+    row: number,
+    incarnation: number,
+    envelope: PeerResponseEnvelope,
+  ): void {
+    const process = this.process(to);
+    if (!process.defer(Ev.peerResponse, row, incarnation, envelope))
+      process.peerResponse(envelope, incarnation);
+  }
+
+  private deliverFrame(to: number, envelope: StreamEnvelope): void {
+    if (to > this.processes.length) {
+      this.client(to).frame(envelope);
+      return;
+    }
+    const process = this.process(to);
+    if (!process.defer(Ev.stream, 0, 0, envelope)) process.frame(envelope);
+  }
+
+  private deliverRequest(to: number, sendEvent: number, from: number, envelope: RequestEnvelope): void {
+    const process = this.process(to);
+    if (process.defer(Ev.request, sendEvent, from, envelope)) return;
+    const row = this.transport.arriveCall(to, sendEvent, from, envelope.operation, true);
+    if (row < 0) return;
+    if (process.takesConnections) {
+      process.request(envelope, row);
+    } else {
+      // The port is closed, so the connection is refused and the request certainly had no effect.
+      const { call, operation, client } = envelope;
+      this.transport.sendResponse(row, to, client, { call, operation, response: null });
+    }
+  }
+
+  private deliverResponse(to: number, sendEvent: number, from: number, envelope: ResponseEnvelope): void {
+    const row = this.transport.arriveCall(to, sendEvent, from, envelope.operation, false);
+    if (row >= 0) this.client(to).response(envelope);
+  }
+
+  // --- Checks at the end of a run
+
+  /**
+   * Checks that the members have converged: all are running and have applied the same entries with the same
+   * result. Returns null if so, and otherwise a description of the difference. The members in `excused` may
+   * be down.
+   */
+  disagreement(excused: readonly number[] = []): StructuredMessage | null {
+    const processes = this.members
+      .map((member) => this.process(member))
+      // Skip members that are down if they are excused, or were added but never started.
+      .filter(({ number, isUp, incarnation }) => isUp || (incarnation > 0 && !excused.includes(number)));
+    const [first] = processes;
+    const model = first?.member;
+    for (const { number, member } of processes) {
+      if (member === null || model === null || model === undefined)
+        return msg('convergence/member-down', '{member} is not running', { member: `n${number}` });
+      if (member.appliedIndex !== model.appliedIndex) {
+        return msg(
+          'convergence/applied-index-differs',
+          '{member} has applied {appliedIndex} entries, but {other} has applied {otherIndex}',
+          {
+            member: `n${number}`,
+            appliedIndex: member.appliedIndex,
+            other: `n${first?.number}`,
+            otherIndex: model.appliedIndex,
+          },
+        );
+      }
+      if (member.commitIndex !== member.appliedIndex)
+        return msg('convergence/unapplied-entries', '{member} has not applied all committed entries', {
+          member: `n${number}`,
+        });
+      if (member.stateDigest !== model.stateDigest)
+        return msg('convergence/state-differs', 'the state of {member} differs from that of {other}', {
+          member: `n${number}`,
+          other: `n${first?.number}`,
+        });
+    }
+    return null;
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Gives etcd's fault types access to a cluster's members, clients and network. The `copies` field limits disk
+ * faults to the damage that Raft tolerates. Administrative requests come directly from the simulator, like an
+ * operator's etcdctl commands.
+ */
+import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import { fromText } from '../../../../core/base/bytes.ts';
+import { requestId } from '../../../../core/base/ids.ts';
+import { isFailpointSite } from '../../../../core/server/config.ts';
+import type { AtlasMode } from '../../../world/disk/faults.ts';
+import type { ClientActor } from '../clients/client_actor.ts';
+import type { LogCopies } from '../state/log_copies.ts';
+import { adminRequest, machineAt } from '../state/machine.ts';
+import { type MemberProcess, simulatorToken } from './member/process.ts';
+import type { Transport } from './member/transport.ts';
+import { adminEndpoint, type World } from '../state/world.ts';
+import type { ClusterRequest, EtcdFaultContext, Forgery } from '../faults/context.ts';
+
+export class ClusterFaultContext implements EtcdFaultContext {
+  readonly copies: LogCopies;
+  readonly clients: readonly ClientActor[];
+  private readonly world: World;
+  private readonly transport: Transport;
+  private readonly processes: readonly MemberProcess[];
+
+  constructor(
+    world: World,
+    transport: Transport,
+    processes: readonly MemberProcess[],
+    clients: readonly ClientActor[],
+    copies: LogCopies,
+  ) {
+    this.world = world;
+    this.transport = transport;
+    this.processes = processes;
+    this.clients = clients;
+    this.copies = copies;
+  }
+
+  machine(member: number): MemberProcess {
+    return machineAt(this.world, this.processes, member);
+  }
+
+  client(client: number): ClientActor {
+    return this.clients[client - 1] as ClientActor;
+  }
+
+  setAtlas(mode: AtlasMode): void {
+    this.copies.setMode(mode);
+  }
+
+  repeat(from: number, to: number, type: number, last: number): void {
+    this.transport.repeat(from, to, type, last);
+  }
+
+  forge(from: number, to: number, type: number, how: Forgery): void {
+    this.transport.forge(from, to, type, how);
+  }
+
+  hasFailpoint(site: string): boolean {
+    return isFailpointSite(site);
+  }
+
+  // --- requests from the simulator itself
+
+  changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void {
+    this.send(via, adminRequest(request, member), cause);
+  }
+
+  /**
+   * Proposes `count` no-op entries. As in etcd, listing the alarms goes through the log. The responses are
+   * ignored.
+   */
+  flood(member: number, count: number, cause: number): void {
+    for (let left = count; left > 0 && this.machine(member).serves; left--)
+      this.send(member, { kind: 'alarm', alarm: { action: 'GET' } }, cause, 0);
+  }
+
+  /**
+   * Sends a member a linearizable read that belongs to no client. Returns the call's number, or 0 if the
+   * member does not accept requests now.
+   */
+  sendRead(via: number, key: string): number {
+    if (!this.machine(via).serves) return 0;
+    const cause = this.world.shared.addEvent('note', `n${via} receives a linearizable read`);
+    return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
+  }
+
+  private send(
+    via: number,
+    request: ClientRequest,
+    cause: number,
+    call = this.world.admin.allocate(),
+  ): number {
+    const envelope = {
+      client: adminEndpoint,
+      call: requestId(call),
+      operation: 0,
+      request,
+      token: simulatorToken,
+    };
+    this.machine(via).request(envelope, cause);
+    return call;
+  }
+}

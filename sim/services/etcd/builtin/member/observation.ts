@@ -1,0 +1,804 @@
+/**
+ * Observes one member. The member reports each step through `MemberObserver`. After each input that the
+ * member handles, its state is also compared with its state before that input. Changes are written to the
+ * trace and passed to the invariants.
+ *
+ * At risky points it also tests crash recovery: it simulates a power loss on a copy of the disk and boots
+ * from that copy, without affecting the run. This happens after a snapshot becomes durable, after the log's
+ * tail is replaced and again when the new tail is applied, after a clean stop, and during a snapshot or a
+ * defragmentation. Half of these tests also tear a meta page of the backend.
+ */
+import { AssertionError } from '../../../../../core/base/assert.ts';
+import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
+import { crc32c } from '../../../../../core/base/crc32c.ts';
+import type { BugSwitches } from '../../../../../core/bugs.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
+import { noFailpoint } from '../../../../../core/ports.ts';
+import {
+  type ConfState,
+  type Entry,
+  EntryType,
+  SharedByEntry,
+  type SnapshotMetadata,
+} from '../../../../../core/raft/entry.ts';
+import type { Configuration } from '../../../../../core/raft/membership.ts';
+import { entryRequests, isStorageError } from '../../../../../core/server/apply.ts';
+import { bootMember, dbPath, walDirectory } from '../../../../../core/server/boot.ts';
+import { type FailpointSite, failpointSites, type MemberConfig } from '../../../../../core/server/config.ts';
+import type { Member } from '../../../../../core/server/member.ts';
+import {
+  emptyGauges,
+  type Gauges,
+  type MemberObserver,
+  type RecoveryFacts,
+} from '../../../../../core/server/observer.ts';
+import { type EtcdPorts, Tokens } from '../../../../../core/server/ports.ts';
+import type { ClusterMember } from '../../../../../core/server/state.ts';
+import { ConsistentIndex } from '../../../../../core/storage/backend/backend.ts';
+import { metaSlot, newestMeta, pageHeaderBytes } from '../../../../../core/storage/backend/page.ts';
+import { parseSegmentName } from '../../../../../core/storage/wal/record.ts';
+import { Kind, type RoleName, roleNames } from '../../../../trace/kinds.ts';
+import type { VirtualDisk } from '../../../../world/disk/disk.ts';
+import type { CrashMode } from '../../../../world/disk/faults.ts';
+import { diskAfterCrash } from '../../../../world/disk/image.ts';
+import type { RandomStream } from '../../../../world/random.ts';
+import type { TokenHolder } from '../../invariants/backend_invariants.ts';
+import { type RecoveredState, unreadableIn } from '../../invariants/ordering_invariants.ts';
+import { inSnapshot } from '../../invariants/invariants.ts';
+import type { World } from '../../state/world.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
+
+const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
+
+/** Entry hashes are cached, because every member appends and applies each entry. */
+const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
+
+/**
+ * Crash recovery is tested the 1st, 2nd, 5th and 12th time that each kind of crash point is reached in a run.
+ */
+const testedOccurrences = [1, 2, 5, 12];
+
+const rareSites: ReadonlySet<FailpointSite> = new Set(
+  failpointSites.filter((site) => /Snap|defrag|Release/.test(site)),
+);
+
+/**
+ * Extra time before a member's in-memory log must be compacted. An earlier clock fault may have delayed the
+ * member's timers.
+ */
+const clockSlackMs = 10_000;
+
+/** How many syncs a machine's disk has finished, for each kind of file. Failed syncs are included. */
+export interface SyncsDone {
+  log: number;
+  /** Syncs of new WAL segments that do not have their final name yet. */
+  newLogFiles: number;
+  backend: number;
+}
+
+/** The parts of a member's process that `Observation` reads. */
+export interface WatchedProcess {
+  readonly number: number;
+  readonly member: Member | null;
+  readonly config: MemberConfig;
+  readonly startedWith: BugSwitches;
+  readonly disk: VirtualDisk;
+  readonly syncsDone: Readonly<SyncsDone>;
+  /**
+   * The trace event of the input (a message, timer, disk completion or request) that the member is handling.
+   */
+  readonly cause: number;
+  readonly clock: { readonly isTrue: boolean };
+  /** When the member last received a message from its leader. */
+  readonly leaderContactNs: number;
+  /**
+   * Whether the last message was part of a leadership transfer: a MsgTimeoutNow, or the resulting vote
+   * request.
+   */
+  readonly isLeaderTransfer: boolean;
+  readonly tokenHolders: readonly TokenHolder[];
+  /** The highest commit index that a leader has confirmed to the member since its start. */
+  readonly confirmedCommit: number;
+  readonly logBytes: number;
+  appliedRevision: number;
+}
+
+/** The member's Raft state as of the last call of `compare`, used to detect changes. */
+interface TracedState {
+  role: RoleName;
+  term: number;
+  leader: number;
+  vote: number;
+  commitIndex: number;
+}
+
+export class Observation implements MemberObserver {
+  /** The index of the newest snapshot that the member considers durable. */
+  snapshotIndex = 0;
+  private readonly world: World;
+  private readonly process: WatchedProcess;
+  private readonly seen: TracedState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
+  private appendedIndex = 0;
+  /**
+   * `appliedAtAppend` is the member's applied index at its most recent log append. `appliedBefore` is its
+   * applied index one append earlier.
+   *
+   * `onEmpty` needs to know what the leader had applied when it dropped a membership change. The leader makes
+   * that decision some time before the append, so `appliedBefore` serves as a lower bound.
+   */
+  private appliedAtAppend = 0;
+  private appliedBefore = 0;
+  /** The indexes of the membership changes in the member's log, ascending. */
+  private changes: number[] = [];
+  /**
+   * The cluster's member list as this member knows it now, and as it was before the last membership change.
+   */
+  private members: readonly ClusterMember[] = [];
+  private membersBefore: readonly ClusterMember[] = [];
+  private snapshotsUnderWay = 0;
+  private snapshotReportedNs = -Infinity;
+  private readonly gauges: Gauges = emptyGauges();
+  private configuration: Configuration | null = null;
+  /**
+   * The index and term of the newest entry that the member acknowledged to a client while handling the
+   * current input. The index is 0 if there is none.
+   */
+  private acknowledgedIndex = 0;
+  private acknowledgedTerm = 0;
+  /** Whether the page cache held unsynced data when the member started. */
+  private readonly beganUnsynced: boolean;
+  private readonly logBytesAtStart: number;
+  /**
+   * Whether the member found an existing log at startup and has not yet relied on it, for example by
+   * acknowledging entries.
+   */
+  private hasFoundLog = false;
+  private readonly logSyncsAtStart: number;
+  private logFilesAtApply: number;
+  /**
+   * Whether the member saved or installed a snapshot while handling the current input. Null if it did
+   * neither.
+   */
+  private snapshotEvent: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
+  /**
+   * Whether the member loaded its state from a backend (at startup or from a snapshot) while handling the
+   * current input.
+   */
+  private isRestored = false;
+  /** Whether the member overwrote existing log entries while handling the current input. */
+  private hasReplacedTail = false;
+  /** The first overwritten index that the member has not applied yet, or Infinity. */
+  private replacedIndex = Infinity;
+  /** Whether the member appended log entries while handling the current input. */
+  private hasAppended = false;
+  private lastSite: FailpointSite | null = null;
+  private knowsCompactions = false;
+  private compactRevision = -1;
+  private alarms = 0;
+  private finishedCompactRevision = -1;
+
+  constructor(world: World, process: WatchedProcess) {
+    this.world = world;
+    this.process = process;
+    this.beganUnsynced = process.disk.hasUnsynced();
+    this.logBytesAtStart = process.logBytes;
+    this.logSyncsAtStart = process.syncsDone.log;
+    this.logFilesAtApply = process.syncsDone.newLogFiles;
+  }
+
+  /**
+   * Called whenever the member applies an entry, acknowledges entries or votes. The first time after it
+   * started on an existing log, checks that it has synced that log. The sync is required because the log may
+   * have been only in the page cache.
+   */
+  onLogUsed(use: keyof typeof logUses): void {
+    if (!this.hasFoundLog) return;
+    this.hasFoundLog = false;
+    const { number, syncsDone } = this.process;
+    this.world.invariants.ordering.onLogUsed(number, logUses[use], syncsDone.log > this.logSyncsAtStart);
+  }
+
+  /** Called when the member acknowledges its log up to `index` to the leader of `leaderTerm`. */
+  onAcknowledged(leaderTerm: number, index: number): void {
+    this.onLogUsed('acknowledge');
+    const { member, number } = this.process;
+    // In a later term, the entry may have been replaced while the acknowledgement waited for the disk.
+    const term = member?.term === leaderTerm ? member.termAt(index) : 0;
+    const { logs, ordering } = this.world.invariants;
+    if (term > 0 && !logs.hasAppended(number, index, term)) ordering.onUnwrittenAcknowledged(number, index);
+  }
+
+  onAppend(entries: readonly Entry[], previousTerm: number): void {
+    const { world, process } = this;
+    const first = entries[0];
+    if (first === undefined) return;
+    let hasChange = false;
+    this.hasAppended = true;
+    while ((this.changes.at(-1) ?? 0) >= first.index) this.changes.pop();
+    let before = previousTerm;
+    let bytes = 0;
+    for (const entry of entries) {
+      world.invariants.onAppend(process.number, entry.index, entry.term, before, entryHashes.of(entry));
+      world.invariants.logs.onAppend(process.number, entry.index, entry.term);
+      if (entry.data.length === 0 && before === entry.term) this.onEmpty(entry);
+      before = entry.term;
+      bytes += entry.data.length;
+      if (entry.type === EntryType.normal) continue;
+      hasChange = true;
+      this.onChange(entry);
+    }
+    world.invariants.logs.onAppended(process.number);
+    const { member } = process;
+    this.appliedBefore = this.appliedAtAppend;
+    this.appliedAtAppend = member?.appliedIndex ?? 0;
+    const led = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
+    if (led !== null)
+      world.invariants.ordering.onLeaderAppend(process.number, first.term, first.index, led.voters);
+    if (process.config.autoCompaction.mode !== 'off') this.noteCompactions(entries);
+    // Fire the trigger for membership changes, except for the entries with which a new cluster adds its
+    // initial members.
+    if (hasChange && first.index > world.options.members) world.onTrigger('change', process.number);
+    if (first.index <= this.appendedIndex) {
+      world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
+      this.hasReplacedTail = true;
+      this.replacedIndex = Math.min(this.replacedIndex, first.index);
+    }
+    this.appendedIndex = first.index + entries.length - 1;
+    world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
+  }
+
+  /**
+   * Adds the compaction requests among these log entries to the history, so that the checkers know about
+   * automatic compactions. In the log, an automatic compaction looks the same as a client's compaction, so a
+   * client's compaction is recorded twice.
+   */
+  private noteCompactions(entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      const read = entry.type === EntryType.normal ? entryRequests.of(entry) : null;
+      if (
+        read?.kind === 'v3' &&
+        read.request.kind === 'compact' &&
+        this.countOccurrence(`${entry.index}/${entry.term}`) === 1
+      )
+        this.world.onInternalRequest(this.process.number, read.request);
+    }
+  }
+
+  private onChange({ index, term }: Entry): void {
+    const { member, number } = this.process;
+    if (member?.role === 'leader' && member.term === term)
+      this.world.invariants.ordering.onChange(number, index, this.changes.at(-1) ?? 0, member.appliedIndex);
+    this.changes.push(index);
+  }
+
+  /**
+   * Called for an empty log entry that is not the first of its term. A leader appends such an entry in place
+   * of a membership change that it drops. Dropping is allowed in only two cases:
+   *
+   * - Another membership change is pending.
+   * - The leader has not yet applied the entries of earlier terms, which could contain a membership change.
+   */
+  private onEmpty({ index, term, type }: Entry): void {
+    const { member, number } = this.process;
+    if (member?.role !== 'leader' || member.term !== term || type !== EntryType.normal) return;
+    const isNeeded =
+      (this.changes.at(-1) ?? 0) > this.appliedBefore || member.termAt(this.appliedBefore) !== term;
+    this.world.invariants.ordering.onChangeDropped(number, index, isNeeded);
+  }
+
+  /** Called when the member sends MsgTimeoutNow to `to`. */
+  onTimeoutNowSent(to: number, term: number): void {
+    const { member, number } = this.process;
+    if (member?.role === 'leader' && member.term === term)
+      this.world.invariants.ordering.onTimeoutNow(number, term, to, this.appendedIndex);
+  }
+
+  onSnapshotSent({ index, term }: SnapshotMetadata): void {
+    const { number, config, member } = this.process;
+    const { local, responses } = this.world.invariants;
+    responses.compareReported(
+      number,
+      msg('status/entry-term', 'term of entry {index}', { index }),
+      `${term}`,
+      `${member?.termAt(index)}`,
+    );
+    local.onSnapshotSent(number, ++this.snapshotsUnderWay, config.snapshotsInFlightMax);
+  }
+
+  /** Called when the member learns whether a snapshot that it sent has arrived. */
+  onSnapshotReported(): void {
+    this.snapshotsUnderWay--;
+    this.snapshotReportedNs = this.world.scheduler.nowNs;
+  }
+
+  /**
+   * Checks that the member compacted its in-memory log after it saved a snapshot. The check is skipped if the
+   * member recently sent a snapshot, because the receiving follower may still need the entries.
+   */
+  private checkLogCompacted(member: Member): void {
+    const { number, config, clock } = this.process;
+    const { invariants, scheduler } = this.world;
+    const keptNs = (config.releaseDelayAfterSnapshotMs + clockSlackMs) * nsPerMs;
+    if (this.snapshotsUnderWay > 0 || scheduler.nowNs - this.snapshotReportedNs < keptNs || !clock.isTrue)
+      return;
+    const old = this.snapshotIndex - config.catchUpEntries - 1;
+    if (old >= 1 && member.termAt(old) !== inSnapshot)
+      invariants.ordering.onEntryKept(number, old, this.snapshotIndex);
+  }
+
+  onApply(entry: Entry, revision: number, digest: number): void {
+    const { world, process } = this;
+    world.invariants.onApply(process.number, entry.index, entryHashes.of(entry), digest);
+    if (process.disk.faultsHit === 0)
+      world.invariants.ordering.onApply(
+        process.number,
+        entry.index,
+        world.invariants.logs.holds(process.number, entry.index, entry.term),
+      );
+    this.onLogUsed('apply');
+    // If the member has just responded to this entry's proposal, check that the proposal id is unique. Ids
+    // derive from the clock, so this is checked only while the clock is accurate.
+    const read =
+      entry.index === this.acknowledgedIndex && entry.type === EntryType.normal && process.clock.isTrue
+        ? entryRequests.of(entry)
+        : null;
+    if (read?.kind === 'v3')
+      world.invariants.ordering.onProposalDone(process.number, read.header.ID, entry.index);
+    this.logFilesAtApply = process.syncsDone.newLogFiles;
+    process.appliedRevision = revision;
+    if (entry.type !== EntryType.normal) world.invariants.ordering.changes.add(entry.index);
+    const state = process.member?.state;
+    if (entry.type === EntryType.confChange && state)
+      world.invariants.audit.onChange(process.number, entry, this.membersBefore, state);
+    const alarms = state?.alarms.count ?? 0;
+    if (alarms !== this.alarms) {
+      world.alarmsChangedNs = world.scheduler.nowNs;
+      world.onTrigger('alarm', process.number);
+    }
+    this.alarms = alarms;
+    world.trace.add(kindApply, process.number, process.cause, entry.index, revision);
+  }
+
+  onMembers(members: readonly ClusterMember[], index: number, isChange: boolean): void {
+    this.membersBefore = this.members;
+    this.members = members;
+    this.world.invariants.elections.onMembers(this.process.number, members, index);
+    this.world.roster.learn(members, index);
+    this.world.stableSinceNs = Infinity;
+    this.world.invariants.health.onMembers(this.process.number, index, members, isChange);
+  }
+
+  onSnapshotSaved(index: number, term: number, { voters, learners }: ConfState): void {
+    const { world, process } = this;
+    const named = [...voters, ...learners].map((id) => ({ id, isLearner: learners.includes(id) }));
+    const inOrder = named.sort((a, b) => a.id - b.id);
+    world.invariants.health.onMembers(process.number, index, inOrder, false);
+    world.facts.snapshotsSaved++;
+    this.snapshotIndex = index;
+    this.snapshotEvent = 'has saved a snapshot';
+    world.trace.add(Kind.snapshotSaved, process.number, process.cause, index, term);
+    world.onTrigger('snapshotSaved', process.number);
+  }
+
+  onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void {
+    const { world, process } = this;
+    world.facts.snapshotsInstalled++;
+    this.snapshotIndex = index;
+    this.snapshotEvent = 'has installed a snapshot';
+    this.isRestored = true;
+    // If entries arrived together with the snapshot, they were appended before this call, and `appendedIndex`
+    // already includes them.
+    if (!this.hasAppended) this.appendedIndex = index;
+    this.changes = this.changes.filter((each) => each > index && each <= this.appendedIndex);
+    process.appliedRevision = revision;
+    world.invariants.onInstalled(process.number, index, digest);
+    world.invariants.logs.onInstalled(process.number, index, this.appendedIndex);
+    // The snapshot's backend reflects all entries up to `index`.
+    world.invariants.local.onRestored(process.number, index);
+    this.knowsCompactions = false;
+    world.invariants.audit.onInstalled(process.number, process.tokenHolders.length);
+    world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
+    world.onTrigger('snapshotInstalled', process.number);
+    world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
+  }
+
+  onLeaseExpired(id: bigint, deleted: readonly ByteString[]): void {
+    const [lease, keys] = [String(id), deleted.slice(0, 3).map(toText)];
+    this.world.shared.addServiceEvent(
+      this.process.number,
+      keys.length === 0
+        ? msg('etcd/lease-expired', 'lease {lease} expires', { lease })
+        : msg('etcd/lease-expired-keys', 'lease {lease} expires, which deletes {keys}', { lease, keys }),
+    );
+  }
+
+  onWriteAcknowledged(index: number, term: number): void {
+    this.world.invariants.onAcked(this.process.member?.term ?? 0, index, term);
+    if (index <= this.acknowledgedIndex) return;
+    this.acknowledgedIndex = index;
+    this.acknowledgedTerm = term;
+  }
+
+  onRecovered(facts: RecoveryFacts): void {
+    const { world, process } = this;
+    const { entries } = facts;
+    const firstIndex = facts.snapshotIndex + 1;
+    world.invariants.onRecovered(process.number, facts.term, facts.vote, (index) => {
+      return index < firstIndex ? inSnapshot : (entries[index - firstIndex]?.term ?? -1);
+    });
+    this.appendedIndex = firstIndex + entries.length - 1;
+    this.snapshotIndex = facts.snapshotIndex;
+    this.members = facts.members;
+    this.hasFoundLog = this.appendedIndex > 0;
+    this.isRestored = true;
+    this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
+    const { number, member } = process;
+    this.matchRecoveredLog(facts.snapshotTerm, entries);
+    world.invariants.onRecoveredState(
+      number,
+      facts.consistentIndex,
+      this.appendedIndex,
+      member?.stateDigest ?? 0,
+      !this.beganUnsynced,
+    );
+    const { hidesLoss, hasLied } = process.disk;
+    const isWhole = !hidesLoss && !hasLied && !this.beganUnsynced;
+    world.invariants.logs.onRecovered(number, facts.snapshotIndex, entries, isWhole);
+    world.invariants.local.onRestored(number, facts.consistentIndex);
+    const { health } = world.invariants;
+    health.onStarted();
+    if (facts.members.length > 0) health.onMembers(number, facts.snapshotIndex, facts.members, false);
+    if (facts.cutBytes > 0 && process.disk.faultsHit === 0)
+      world.invariants.ordering.onRepaired(number, facts.cutBytes, this.logBytesAtStart - process.logBytes);
+    world.facts.repairedBytes += facts.cutBytes;
+    if (facts.backendReplaced) world.facts.snapshotsFoundAtBoot++;
+    const { trace } = world;
+    trace.begin(Kind.recovered, process.number, process.cause);
+    trace.argument(entries.length);
+    trace.argument(facts.commitIndex);
+    trace.argument(facts.cutBytes);
+    trace.argument(facts.snapshotIndex);
+    world.onTrigger('start', process.number);
+  }
+
+  /**
+   * Checks the Log Matching property for the entries that a member read at startup. `snapshotTerm` is the
+   * term of the entry just before them.
+   */
+  private matchRecoveredLog(snapshotTerm: number, entries: readonly Entry[]): void {
+    let before = snapshotTerm;
+    for (const entry of entries) {
+      this.world.invariants.matchLogs(
+        this.process.number,
+        entry.index,
+        entry.term,
+        before,
+        entryHashes.of(entry),
+      );
+      before = entry.term;
+    }
+  }
+
+  onFailed(reason: string): void {
+    const { world, process } = this;
+    const { number, disk } = process;
+    this.onEnded(reason);
+    // A removed member is expected to stop.
+    if (world.roster.members.includes(number))
+      world.invariants.health.onStopped(number, reason, disk.faultsHit);
+  }
+
+  /** Called when the member has stopped gracefully. */
+  onStopped(member: Member): void {
+    const { world, process } = this;
+    world.trace.add(Kind.stopped, process.number, process.cause);
+    world.facts.gracefulStops++;
+    this.testCrashRecovery(member, 'has stopped cleanly');
+  }
+
+  onPanic(text: string): void {
+    this.world.invariants.onPanic(this.process.number, text);
+    this.onEnded(`panic: ${text}`);
+  }
+
+  private onEnded(reason: string): void {
+    const { world, process } = this;
+    world.trace.add(Kind.failed, process.number, process.cause, world.trace.string(reason));
+  }
+
+  /**
+   * Called after each input that the member handles. Compares the member's state with its previous state,
+   * writes the changes to the trace and checks the invariants.
+   */
+  compare(): void {
+    const { seen, process, world } = this;
+    const member = process.member;
+    if (member === null) return;
+    const { role, term, leader, vote, commitIndex } = member;
+    if (vote !== seen.vote && vote !== 0) {
+      world.trace.add(kindVote, process.number, process.cause, term, vote);
+      world.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
+      if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {
+        const silenceNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.leaderContactNs;
+        world.invariants.ordering.onVote(process.number, term, vote, silenceNs);
+      }
+    }
+    seen.vote = vote;
+    const hasCounted = role === 'leader' || seen.role === 'leader' || seen.commitIndex === 0;
+    const isLeading = role === 'leader' && seen.role === 'leader' && seen.term === term;
+    const before = this.configuration;
+    if (member.measure(this.gauges)) this.onGauges(member);
+    if (role !== seen.role || term !== seen.term || leader !== seen.leader)
+      this.roleChanged(member, role, term, leader, before);
+    if (commitIndex !== seen.commitIndex) {
+      seen.commitIndex = commitIndex;
+      if (!hasCounted)
+        world.invariants.ordering.onFollowerCommit(process.number, commitIndex, process.confirmedCommit);
+      const commitTerm = member.termAt(commitIndex);
+      world.invariants.onCommit(term, commitIndex, commitTerm);
+      if (isLeading) this.quorum(before, commitIndex, commitTerm);
+      world.trace.add(kindCommit, process.number, process.cause, commitIndex, commitTerm);
+    }
+    if (this.snapshotEvent === 'has saved a snapshot') this.checkLogCompacted(member);
+    if (this.snapshotEvent !== null) this.testCrashRecovery(member, this.snapshotEvent);
+    if (this.hasReplacedTail) this.testCrashRecovery(member, 'has replaced the end of its log');
+    else if (member.appliedIndex >= this.replacedIndex) {
+      this.replacedIndex = Infinity;
+      this.testCrashRecovery(member, 'has applied a replacing entry');
+    }
+    if (this.isRestored && process.disk.faultsHit === 0)
+      world.invariants.audit.check(member, process.config, process.tokenHolders);
+    this.hasReplacedTail = this.hasAppended = this.isRestored = false;
+    if (this.acknowledgedIndex === 0) return;
+    this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
+    this.acknowledgedIndex = 0;
+  }
+
+  /**
+   * Tests crash recovery by booting from a copy of the disk after a simulated power loss. A boot reads all
+   * files, so only a few occurrences of each crash point are tested (`testedOccurrences`).
+   */
+  private testCrashRecovery(member: Member, action: keyof typeof crashPoints): void {
+    const kind = action + this.segmentBoundaryLabel();
+    this.snapshotEvent = null;
+    // A failed member, or a disk on which a fault has taken effect, cannot be tested. Return before counting
+    // this occurrence.
+    if (member.failed || this.process.disk.faultsHit > 0) return;
+    const count = this.countOccurrence(kind);
+    if (!testedOccurrences.includes(count)) return;
+    // If the end of the log was just overwritten, the new entries are only in the page cache. Keep unsynced
+    // writes in that case, so that the test covers those entries.
+    const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
+    this.bootAfterPowerLoss(
+      member,
+      crashPoints[action],
+      mode,
+      this.world.random.fork(`rehearsal/${kind}/${count}`),
+    );
+  }
+
+  /**
+   * Returns a suffix for a crash point's name if the point lies at a WAL segment boundary, or else an empty
+   * string. Such points are counted and sampled separately, because a boot must pick the right segment there.
+   * The suffix is part of a random stream's label, so changing its text changes the run.
+   */
+  private segmentBoundaryLabel(): string {
+    const { disk, syncsDone } = this.process;
+    const isAtSnapshot = (name: string): boolean =>
+      parseSegmentName(name)?.firstIndex === this.snapshotIndex + 1;
+    if (this.snapshotEvent !== null && disk.list(walDirectory).some(isAtSnapshot))
+      return ' where a log file ends';
+    return syncsDone.newLogFiles > this.logFilesAtApply ? ' with a new log file' : '';
+  }
+
+  /**
+   * Called when the member passes a failpoint. During rare operations, such as snapshots and defragmentation,
+   * it may also test crash recovery. Each pair of consecutive failpoints gets one 1 in 4 chance per run.
+   */
+  onFailpoint(site: FailpointSite): void {
+    if (site === 'beforeCommit') this.world.onTrigger('commit', this.process.number);
+    const { lastSite } = this;
+    this.lastSite = rareSites.has(site) ? site : null;
+    if (lastSite === null && this.lastSite === null) return;
+    const { member } = this.process;
+    const step = `${lastSite} ${site}`;
+    if (member === null || this.countOccurrence(step) !== 1) return;
+    const random = this.world.random.fork(`rehearsal/${step}`);
+    if (random.chance(1, 4))
+      this.bootAfterPowerLoss(
+        member,
+        msg('storage/at-failpoint', 'is at {site}', { site }),
+        random.pick(['keep', 'drop', 'tear']),
+        random,
+      );
+  }
+
+  private countOccurrence(kind: string): number {
+    const { crashPointCounts } = this.world;
+    const count = (crashPointCounts.get(kind) ?? 0) + 1;
+    crashPointCounts.set(kind, count);
+    return count;
+  }
+
+  private bootAfterPowerLoss(
+    member: Member,
+    action: StructuredMessage,
+    mode: CrashMode,
+    random: RandomStream,
+  ): void {
+    const { world, process, snapshotIndex } = this;
+    const { appliedIndex, failed, stopped, state } = member;
+    if (failed || state === null || process.disk.faultsHit > 0) return;
+    const disk = diskAfterCrash(process.disk, mode, random);
+    if (random.fork('meta').chance(1, 2)) tearSpareMeta(disk);
+    const config = { ...process.config, bugs: process.startedWith };
+    const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
+    const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
+    const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
+    world.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
+    if (typeof found === 'string') return;
+    this.matchRecoveredLog(found.snapshotTerm, found.entries);
+    const other = found.entries.find(
+      ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
+    );
+    if (other !== undefined)
+      world.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
+  }
+
+  /**
+   * Checks that a committed entry is durable on a quorum. `before` is the voter configuration before the
+   * current input, which may have changed it.
+   */
+  private quorum(before: Configuration | null, index: number, term: number): void {
+    const { configuration, world, process } = this;
+    if (configuration === null) return;
+    world.invariants.onQuorum(process.number, index, term, before ?? configuration, configuration);
+  }
+
+  private onGauges(member: Member): void {
+    const { gauges, process, world } = this;
+    this.configuration = gauges.configuration;
+    world.invariants.local.onGauges(process.number, gauges, process.config);
+    const { compactRevision, finishedCompactRevision } = gauges;
+    const isPlanned = compactRevision !== this.compactRevision;
+    const isDone = finishedCompactRevision !== this.finishedCompactRevision;
+    if (!isPlanned && !isDone) return;
+    this.compactRevision = compactRevision;
+    this.finishedCompactRevision = finishedCompactRevision;
+    if (this.knowsCompactions) this.onCompaction(member, isPlanned);
+    this.knowsCompactions = true;
+  }
+
+  /**
+   * Called when a compaction is scheduled (`isPlanned`) and when it finishes. Checks that the readable data
+   * has the same hash both times, and that the finished compaction removed all unreadable data.
+   */
+  private onCompaction(member: Member, isPlanned: boolean): void {
+    const { store } = member;
+    const { local } = this.world.invariants;
+    const { number } = this.process;
+    if (store === null) return;
+    const revisions = isPlanned
+      ? [this.compactRevision, store.currentRevision]
+      : local.plannedRevisions(number);
+    const hashes = revisions.map((revision) => store.hashKv(revision));
+    local.onCompaction(number, !isPlanned, hashes);
+    const { state } = member;
+    if (isPlanned || state === null) return;
+    const left = unreadableIn(state.backend, store.finishedCompactRevision);
+    this.world.invariants.ordering.onCompacted(number, store.finishedCompactRevision, left);
+    if (this.process.disk.faultsHit === 0 && testedOccurrences.includes(this.countOccurrence('compaction')))
+      this.world.invariants.audit.checkBatch(number, state.backend);
+  }
+
+  private onCampaign({ appliedIndex, commitIndex, role, configuration }: Member, term: number): void {
+    const { seen, process, world } = this;
+    if (!process.isLeaderTransfer && process.clock.isTrue) {
+      const silenceNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.leaderContactNs;
+      const needsPreVote = process.config.preVote && (configuration?.voters.length ?? 0) > 1;
+      const skippedPreVote = needsPreVote && role === 'candidate' && seen.role !== 'preCandidate';
+      world.invariants.ordering.onTimeout(process.number, silenceNs, skippedPreVote);
+    }
+    if (
+      configuration !== null &&
+      ![...configuration.voters, ...configuration.outgoing].includes(process.config.id)
+    )
+      world.invariants.ordering.onCampaignOfNonVoter(process.number);
+    const unapplied =
+      [...this.world.invariants.ordering.changes].find(
+        (index) => index > appliedIndex && index <= commitIndex,
+      ) ?? 0;
+    this.world.invariants.ordering.onCampaign(this.process.number, term, unapplied);
+  }
+
+  private roleChanged(
+    member: Member,
+    role: RoleName,
+    term: number,
+    leader: number,
+    before: Configuration | null,
+  ): void {
+    const { seen, process, world, configuration } = this;
+    world.trace.add(kindRole, process.number, process.cause, roleNames.indexOf(role), term, leader);
+    if (role !== seen.role && (role === 'candidate' || role === 'preCandidate'))
+      this.onCampaign(member, term);
+    const isCampaigning = role === 'candidate' || role === 'leader';
+    if (isCampaigning) world.facts.becameCandidate(process.number, term);
+    if (seen.role === 'leader' && role !== 'leader') world.facts.stepDowns++;
+    if (role === 'leader' && (seen.role !== 'leader' || seen.term !== term)) {
+      world.facts.becameLeader(term);
+      world.invariants.ordering.onLeader(process.number, term, world.scheduler.nowNs);
+      world.onTrigger('lead', process.number);
+      world.invariants.onLeader(process.number, term, (index) => member.termAt(index));
+      if (configuration !== null)
+        world.invariants.elections.onLeader(process.number, term, before ?? configuration, configuration);
+    }
+    seen.role = role;
+    seen.term = term;
+    seen.leader = leader;
+  }
+}
+
+/**
+ * The points at which crash recovery is tested, with their descriptions. The keys are part of random stream
+ * labels, so renaming one changes which crashes are simulated.
+ */
+const crashPoints = {
+  'has saved a snapshot': msg('storage/saved-snapshot', 'has saved a snapshot'),
+  'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),
+  'has stopped cleanly': msg('storage/stopped-cleanly', 'has stopped cleanly'),
+  'has replaced the end of its log': msg('storage/replaced-tail', 'has replaced the end of its log'),
+  'has applied a replacing entry': msg(
+    'storage/applied-replacement',
+    'has applied an entry that replaced another',
+  ),
+};
+
+const logUses = {
+  apply: msg('storage/applies-entry', 'applies an entry'),
+  acknowledge: msg('storage/acknowledges-entries', 'acknowledges entries'),
+  vote: msg('storage/votes', 'votes'),
+};
+
+/**
+ * Damages the backend's older meta page, as a power loss can while the next commit overwrites it: the page has
+ * a higher transaction id, and the old root and checksum. Only the checksum keeps a boot from choosing it.
+ */
+function tearSpareMeta(disk: VirtualDisk): void {
+  const txidOffset = pageHeaderBytes + 48;
+  const metasBytesMax = 2 * 65_536;
+  const size = disk.sizeBytes(dbPath);
+  if (size < 0) return;
+  try {
+    const { txid, pageBytes } = newestMeta(disk.read(dbPath, 0, Math.min(size, metasBytesMax)));
+    disk.flipBit(dbPath, (metaSlot(txid + 1) * pageBytes + txidOffset) * 8 + 30);
+  } catch (error) {
+    // The boot reports a file without a valid meta page.
+    if (!isStorageError(error)) throw error;
+  }
+}
+
+type BootResult = RecoveredState & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
+
+/** Boots a member on this disk. Returns the recovered state, or the error message. */
+function startOn(
+  ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>,
+  config: MemberConfig,
+): BootResult | string {
+  const plain = { ...config, failpoint: noFailpoint, forceNewCluster: false };
+  try {
+    const backend = new ConsistentIndex();
+    const { snapshot, entries } = bootMember(plain, ports, new Tokens(), backend);
+    const snapshotIndex = snapshot?.metadata.index ?? 0;
+    return {
+      snapshotIndex,
+      snapshotTerm: snapshot?.metadata.term ?? 0,
+      entries,
+      lastIndex: snapshotIndex + entries.length,
+      consistentIndex: backend.position.index,
+    };
+  } catch (error) {
+    if (!isStorageError(error) && !(error instanceof AssertionError)) throw error;
+    return error.message;
+  }
+}

@@ -1,0 +1,964 @@
+/**
+ * One member's process on its machine. The member (core/server) is an object: a crash discards it, and a
+ * start builds a new one from the disk. Each event that reaches the member is one input, after which its
+ * changes are traced.
+ *
+ *     scheduleBoot -> boot -> inputs (messages, timers, disk, requests) -> crash | terminate | failed
+ *                             pause queues the inputs, and resume delivers them in order
+ *
+ * Every start and every exit increments `incarnation`, so that timers and responses for an earlier process
+ * are dropped. The disk and the clock belong to the machine and outlive its processes.
+ */
+import { errors } from '../../../../../core/api/errors.ts';
+import type { ClientRequest, ClientResponse } from '../../../../../core/api/rpcs.ts';
+import type { WatchResponse } from '../../../../../core/api/watch.ts';
+import { AssertionError } from '../../../../../core/base/assert.ts';
+import { type ByteString, emptyByteString, fromText, toBytes } from '../../../../../core/base/bytes.ts';
+import { crc32c } from '../../../../../core/base/crc32c.ts';
+import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../../../../core/base/ids.ts';
+import { type BugId, type BugSwitches, isBugId } from '../../../../../core/bugs.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
+import {
+  type DiskErrorCode,
+  FailpointCrash,
+  type Log,
+  type LogLevel,
+  type Random,
+  type Token,
+} from '../../../../../core/ports.ts';
+import {
+  type AppMessage,
+  type Message,
+  messageIndex,
+  messageReject,
+  MessageType,
+  messageTypeName,
+  type VoteMessage,
+} from '../../../../../core/raft/message.ts';
+import { dbPath, walDirectory } from '../../../../../core/server/boot.ts';
+import { type FailpointSite, type MemberConfig, memberDefaults } from '../../../../../core/server/config.ts';
+import { Member } from '../../../../../core/server/member.ts';
+import type {
+  EtcdNetwork,
+  EtcdPorts,
+  PeerResponse,
+  PeerCall,
+  V2Result,
+} from '../../../../../core/server/ports.ts';
+import { rootName } from '../../../../../core/store/auth/records.ts';
+import type { AuthInfo } from '../../../../../core/store/auth/tokens.ts';
+import { type V2ReadResult, readV2, type V2Request } from '../../../../../core/store/v2/request.ts';
+import { type DiskObserver, VirtualMachine } from '../../../../run/machines/machine.ts';
+import { Kind, logLevelNames } from '../../../../trace/kinds.ts';
+import type { MachineView } from '../../../../trace/machine_view.ts';
+import type { CrashOutcome, SyncCompletion } from '../../../../world/disk/disk.ts';
+import type { RandomStream } from '../../../../world/random.ts';
+import {
+  type ResponseContext,
+  TrackedTokens,
+  requiredRejection,
+  PeerActivity,
+  likeWatch,
+} from '../../invariants/response_invariants.ts';
+import type { TokenHolder } from '../../invariants/backend_invariants.ts';
+import { ArmedFailpoints } from '../../state/failpoints.ts';
+import { inSnapshot } from '../../invariants/invariants.ts';
+import { memberSettingsOf } from '../../state/knobs.ts';
+import { MemberViewer } from './member_view.ts';
+import { Observation, type SyncsDone } from './observation.ts';
+import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
+import type { RequestEnvelope, Transport } from './transport.ts';
+import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/world.ts';
+
+interface OpenRequest {
+  readonly envelope: RequestEnvelope;
+  readonly arrivedNs: number;
+  /** The cluster's highest commit index when the request arrived. */
+  readonly committedIndex: number;
+}
+
+interface OpenV2Call {
+  /** The call's number, unique within the run. */
+  readonly call: number;
+  /** For a request that came through the gateway, the callback that receives the response. */
+  readonly respond: ((response: V2Result) => void) | undefined;
+  readonly bytes: number;
+  readonly arrivedNs: number;
+}
+
+/**
+ * Receives the points inside one input at which a member can be inspected. A probe must not change the member.
+ */
+export interface MemberProbe {
+  /** The member is about to handle a request. */
+  onRequest(envelope: RequestEnvelope): void;
+  onResponse(envelope: RequestEnvelope, response: ClientResponse): void;
+  onFailpoint(site: FailpointSite): void;
+}
+
+/** The machine and the process of one member. The disk survives a crash, and the member object does not. */
+export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
+  readonly failpoints = new ArmedFailpoints();
+  /** Set only in a replay that looks inside the member. */
+  probe: MemberProbe | null = null;
+  member: Member | null = null;
+  appliedRevision = 1;
+  leaderContactNs = -Infinity;
+  /** When the member, as leader, last received an append or heartbeat response, including replayed ones. */
+  followerResponseNs = -Infinity;
+  isLeaderTransfer = false;
+  /** When the member last sent a heartbeat. */
+  heartbeatSentNs = -Infinity;
+  confirmedCommit = 0;
+  /**
+   * The id of a put request that is waiting because the member knew no leader when it arrived, or null. It is
+   * cleared when the member forwards any proposal or becomes leader. A liveness check uses it to detect a put
+   * that is never proposed.
+   */
+  unproposed: RequestId | null = null;
+  peerActivity = new PeerActivity(this.clock);
+  /**
+   * By member: how many HashKV requests this member has sent to it. Used to verify that the periodic
+   * corruption check runs.
+   */
+  readonly hashRequestCounts: number[] = [];
+  private tokens: TrackedTokens | null = null;
+  /**
+   * By stream id: the callback that passes the member's watch frames to the gateway process on the same
+   * machine.
+   */
+  private readonly localStreams = new Map<number, (frame: StreamFrame) => void>();
+  /** Whether the member has ever been leader. See `startConfig`. */
+  private hasLed = false;
+  private pausedNs = 0;
+  /** The kind of input that the member is handling, as an `Input` value. */
+  private input: number = Input.start;
+  readonly syncsDone: SyncsDone;
+
+  private readonly world: World;
+  private readonly transport: Transport;
+  readonly config: MemberConfig;
+  private readonly electionRandom: RandomStream;
+  private observation: Observation;
+  private viewer: MemberViewer | null = null;
+  /** The requests that have no response yet, oldest first. */
+  readonly openRequests = new Map<RequestId, OpenRequest>();
+  readonly openV2Calls = new Map<RequestId, OpenV2Call>();
+  /**
+   * The watch streams on which the member has sent a response since their last progress request. Used to
+   * detect a progress request that the member ignores.
+   */
+  private readonly respondedStreams = new Set<number>();
+  private nextRequest = 1;
+  /**
+   * The id of the last request that succeeded. It tells whether a request that was answered immediately was
+   * accepted or rejected.
+   */
+  private succeeded = 0;
+  /**
+   * The id of the last watch stream that the member closed. It tells whether a new stream was rejected
+   * immediately.
+   */
+  private refusedStream = -1;
+  private lastPeerResponse: PeerResponse | null = null;
+
+  /** The injected bugs for the next start. */
+  private bugs: BugSwitches;
+  /** The injected bugs of the current process. */
+  startedWith: BugSwitches;
+
+  constructor(world: World, transport: Transport, config: MemberConfig) {
+    const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
+    super(
+      world.shared,
+      config.id,
+      logWatch(world, config.id, syncsDone, (path) => this.observeRename(path)),
+    );
+    this.syncsDone = syncsDone;
+    this.world = world;
+    this.transport = transport;
+    this.config = {
+      ...config,
+      failpoint: (site) => {
+        this.observation.onFailpoint(site);
+        this.probe?.onFailpoint(site);
+        this.failpoints.pass(site);
+      },
+    };
+    this.bugs = config.bugs;
+    this.startedWith = config.bugs;
+    this.electionRandom = world.random.fork(`election/n${this.number}`);
+    this.observation = new Observation(world, this);
+  }
+
+  /** Whether the process is running or paused. */
+  get isUp(): boolean {
+    return this.member !== null;
+  }
+
+  /** Whether the member can handle a request now. */
+  get serves(): boolean {
+    return this.member?.ready === true && !this.paused;
+  }
+
+  /** Whether the client port is open. Otherwise the machine refuses connections. */
+  get takesConnections(): boolean {
+    return this.member !== null && this.member.ready && this.member.hasJoined;
+  }
+
+  /** The total size of the WAL segments. */
+  get logBytes(): number {
+    const names = this.disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
+    return names.reduce((sum, name) => sum + this.disk.sizeBytes(`${walDirectory}/${name}`), 0);
+  }
+
+  /** The index of the newest snapshot that the process considers durable. */
+  get snapshotIndex(): number {
+    return this.observation.snapshotIndex;
+  }
+
+  get tokenHolders(): readonly TokenHolder[] {
+    return this.tokens?.holders ?? [];
+  }
+
+  override inspect(): MachineView | null {
+    if (this.member === null) return null;
+    this.viewer ??= new MemberViewer(this.config);
+    const watches = this.transport.watches.servedBy(this.number);
+    return this.viewer.viewOf(this.member, this.clock.nowNs() / nsPerMs, watches);
+  }
+
+  requireMember(): Member {
+    if (this.member === null) throw new Error(`n${this.number} is down`);
+    return this.member;
+  }
+
+  // --- Starting, pausing and stopping the process
+
+  boot(incarnation: number): void {
+    if (incarnation !== this.incarnation) return;
+    this.booting = false;
+    this.cause = this.world.trace.add(Kind.boot, this.number, -1, this.incarnation);
+    this.observation = new Observation(this.world, this);
+    this.openRequests.clear();
+    this.startedWith = this.bugs;
+    const ports: EtcdPorts = {
+      clock: this.clock,
+      network: this,
+      disk: this.disk,
+      random: this,
+      log: this,
+    };
+    const { responses } = this.world.invariants;
+    const tokens = new SimulatorTokens(this, this.world.knob('authTokenTtlSeconds'), {
+      passwordOf: (name) => this.member?.state?.auth.records.users.get(name)?.password,
+      hasApplied: (index) => index <= this.requireMember().appliedIndex,
+      onTokenPresented: (isKnown, isOver) => {
+        if (!isKnown) responses.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
+        else if (isOver) responses.onWronglyAccepted(this.number, 'token', errors.invalidAuthToken);
+      },
+    });
+    this.tokens = tokens;
+    this.confirmedCommit = 0;
+    this.peerActivity = new PeerActivity(this.clock);
+    this.world.stableSinceNs = Infinity;
+    this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
+    this.handle(Input.start, this.cause, 0, null);
+  }
+
+  /**
+   * Returns the configuration for the next start. `forceNewCluster` is turned off once the member has been
+   * leader. That option discards uncommitted entries, which from then on could include acknowledged writes.
+   */
+  private startConfig(): MemberConfig {
+    const config = this.bugs === this.config.bugs ? this.config : { ...this.config, bugs: this.bugs };
+    return this.hasLed ? { ...config, forceNewCluster: false } : config;
+  }
+
+  /** The injected bugs for the next start, in the order in which they were enabled. */
+  get plannedBugs(): readonly BugId[] {
+    return [...this.bugs];
+  }
+
+  hasBug(bug: string): boolean {
+    return this.plannedBugs.some((each) => each === bug);
+  }
+
+  /**
+   * Enables or disables an injected bug from the member's next start on, which models running another version
+   * of etcd.
+   */
+  switchBug(bug: string, on: boolean): void {
+    if (!isBugId(bug)) return;
+    const without = this.plannedBugs.filter((each) => each !== bug);
+    this.bugs = new Set(on ? [...without, bug] : without);
+  }
+
+  protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
+    const { facts } = this.world;
+    facts.crashes++;
+    facts.droppedSectors += droppedSectors;
+    facts.tornFiles += tornFiles;
+  }
+
+  override pause(cause: number): void {
+    this.pausedNs = this.world.scheduler.nowNs;
+    super.pause(cause);
+  }
+
+  override resume(cause: number): void {
+    const { member, world, config } = this;
+    const electionNs = config.electionTicks * config.heartbeatIntervalMs * nsPerMs;
+    const voters = member?.role === 'leader' ? member.configuration : null;
+    if (member !== null && voters !== null && world.scheduler.nowNs - this.pausedNs >= electionNs)
+      world.invariants.ordering.onLeaderResumed(this.number, member.term, voters);
+    super.resume(cause);
+  }
+
+  /**
+   * Sends SIGTERM. The process exits once the member has synced everything. A paused process is resumed
+   * first.
+   */
+  terminate(cause = -1): void {
+    if (this.paused) this.resume(cause);
+    this.handle(Input.terminate, cause, 0, null);
+  }
+
+  override closeStreams(): void {
+    this.transport.watches.closeAll(this.number);
+    super.closeStreams();
+  }
+
+  protected discardProcess(): void {
+    this.transport.watches.memberDown(this.number);
+    this.transport.peers.memberDown(this.number);
+    this.world.v2Watches.memberDown(this.number);
+    this.localStreams.clear();
+    this.member = null;
+    this.respondedStreams.clear();
+    this.openRequests.clear();
+    this.openV2Calls.clear();
+  }
+
+  // --- Passing timers, messages and requests to the member
+
+  override timer(token: Token, incarnation: number): void {
+    if (incarnation !== this.incarnation || this.member === null) return;
+    this.handle(Input.timer, -1, token, null);
+  }
+
+  message(message: Message, cause: number): void {
+    this.observeMessage(message);
+    this.handle(Input.message, cause, 0, message);
+  }
+
+  /** Reports an incoming message to the invariants before the member handles it. */
+  private observeMessage(message: Message): void {
+    const { type, from, to, term } = message;
+    const { ordering } = this.world.invariants;
+    const { role, state, term: ownTerm } = this.requireMember();
+    if (this.world.wireMode) this.checkValidation(message);
+    this.isLeaderTransfer =
+      type === MessageType.timeoutNow || (type === MessageType.vote && (message.context ?? '') !== '');
+    const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
+    // A member ignores messages from removed members and messages addressed to another member.
+    const isAccepted = to === this.number && state?.membership.get(from) !== undefined;
+    this.peerActivity.onReceived(from, isAccepted && this.serves);
+    if (isFromLeader && isAccepted) this.leaderContactNs = this.world.scheduler.nowNs;
+    if (type === MessageType.heartbeat) this.confirmedCommit = Math.max(this.confirmedCommit, message.commit);
+    else if (type === MessageType.app) this.observeAppend(message);
+    else if (type === MessageType.vote || type === MessageType.preVote) this.observeVoteRequest(message);
+    if (role !== 'leader') return;
+    if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
+      ordering.onAppendResponse(this.number, term, from, messageIndex(message));
+    if (type === MessageType.appResp || type === MessageType.heartbeatResp)
+      this.followerResponseNs = this.world.scheduler.nowNs;
+    const voters = this.requireMember().configuration;
+    if (voters === null) return;
+    if (type === MessageType.readIndex)
+      ordering.onReadRequest(this.number, ownTerm, from, message.context, voters);
+    else if (type === MessageType.heartbeatResp && term === ownTerm)
+      ordering.onHeartbeatResponse(this.number, ownTerm, from, message.context, voters);
+  }
+
+  /**
+   * Records up to which index an incoming append proves that the member's log matches the leader's. If the
+   * append's previous entry does not match, it proves nothing. Otherwise the proof ends at the append's last
+   * entry, because later entries in the member's log may be left over from another term.
+   */
+  private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
+    const own = this.requireMember().termAt(index);
+    const matched = own === logTerm || own === inSnapshot ? index + entries.length : 0;
+    this.world.invariants.ordering.onAppendMatched(this.number, term, matched);
+    this.confirmedCommit = Math.max(this.confirmedCommit, Math.min(commit, matched));
+  }
+
+  private observeVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
+    const member = this.requireMember();
+    const { ordering } = this.world.invariants;
+    const { lastIndex = 0 } = member.status() ?? {};
+    const lastTerm = member.termAt(lastIndex);
+    if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
+      ordering.onUpToDate(this.number, from, term);
+    // A pre-vote for a term that has already begun cannot depose the leader, so granting it is always allowed
+    // (Infinity).
+    if (type === MessageType.preVote)
+      ordering.onPreVoteRequest(
+        this.number,
+        from,
+        term,
+        term > member.term ? this.leaderSilenceNs() : Infinity,
+      );
+  }
+
+  /**
+   * Checks that the member's message validation accepts every genuine, current message from a peer. On a real
+   * network, the member would drop a message that fails validation.
+   */
+  private checkValidation(message: Message): void {
+    const member = this.requireMember();
+    const { type, to, term } = message;
+    // Skip stale messages. An append response to a former leader counts as stale, because that member may
+    // have lost the acknowledged entries in a restart.
+    const isLate =
+      (term > 0 && term < member.term) || (type === MessageType.appResp && member.role !== 'leader');
+    if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
+    const problem = member.invalidMessageReason(message);
+    if (problem !== null)
+      this.world.invariants.responses.onRefusal(this.number, messageTypeName(type), problem, false);
+  }
+
+  /**
+   * Returns the time since the member last received a message from its leader. Returns Infinity if the member
+   * is not a follower with a known leader, or if its clock is inaccurate.
+   */
+  private leaderSilenceNs(): number {
+    const { role, leader } = this.requireMember();
+    const isLed = role === 'follower' && leader !== 0 && this.clock.isTrue;
+    return isLed ? this.world.scheduler.nowNs - this.leaderContactNs : Infinity;
+  }
+
+  snapshot(message: Message, database: Uint8Array, cause: number): void {
+    const arrived: ArrivedSnapshot = { message, database };
+    this.checkValidation(message);
+    this.peerActivity.onReceived(message.from);
+    if (message.type === MessageType.snap)
+      this.confirmedCommit = Math.max(this.confirmedCommit, message.snapshot.metadata.index);
+    this.handle(Input.snapshot, cause, 0, arrived);
+    this.world.onTrigger('snapshotReceived', this.number);
+  }
+
+  snapshotSent(to: number, incarnation: number, delivered: boolean): void {
+    if (incarnation !== this.incarnation || this.member === null) return;
+    if (this.defer(Ev.snapshotSent, to, incarnation, delivered)) return;
+    this.observation.onSnapshotReported();
+    this.handle(Input.snapshotSent, -1, to, delivered);
+  }
+
+  peerRequest(id: RequestId, from: number, call: PeerCall, cause: number): void {
+    const arrived: ArrivedCall = { from: nodeId(from), call };
+    this.peerActivity.onReceived(from);
+    this.lastPeerResponse = null;
+    this.handle(Input.peerRequest, cause, id, arrived);
+    if (call.kind !== 'member_promote' || !this.serves) return;
+    const at = this.responseContext();
+    if (at !== null) this.world.invariants.responses.onPromotion(at, call.ID, this.lastPeerResponse);
+  }
+
+  peerResponse({ from, token, response, sendEvent }: PeerResponseEnvelope, incarnation: number): void {
+    if (incarnation !== this.incarnation || this.member === null) return;
+    this.peerActivity.onReceived(from);
+    this.handle(Input.peerResponse, sendEvent, token, response);
+  }
+
+  /** Handles a frame on a client's watch stream. */
+  frame({ stream, frame }: StreamEnvelope): void {
+    if (this.member === null) {
+      if (frame.kind !== 'closed')
+        this.transport.watches.toClient(stream, { kind: 'closed', reason: 'connection refused' });
+      return;
+    }
+    const isProgressRequest = frame.kind === 'request' && frame.request.kind === 'progress';
+    const isServed = (isProgressRequest || frame.kind === 'closed') && this.respondedStreams.delete(stream);
+    if (frame.kind === 'request' && frame.request.kind === 'create')
+      this.world.invariants.local.onWatchRequested(stream, frame.request.create);
+    if (frame.kind === 'open') this.openStream(stream, frame);
+    else this.handle(Input.stream, -1, stream, frame);
+    if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
+    if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
+      this.world.onTrigger('watchFromPast', this.number);
+    const at = isProgressRequest && isServed && this.serves ? this.responseContext() : null;
+    if (at !== null) this.world.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
+  }
+
+  private openStream(stream: number, frame: StreamFrame): void {
+    const at = this.serves ? this.responseContext() : null;
+    const due = at === null ? null : requiredRejection(at, likeWatch, false);
+    this.handle(Input.stream, -1, stream, frame);
+    if (due !== null && this.refusedStream !== stream)
+      this.world.invariants.responses.onWronglyAccepted(this.number, 'watch', due);
+  }
+
+  protected override onSynced(completion: SyncCompletion, cause: number): void {
+    this.handle(Input.disk, cause, completion.token, completion.error);
+  }
+
+  request(envelope: RequestEnvelope, cause: number): void {
+    const id = requestId(this.nextRequest++);
+    const { scheduler, invariants } = this.world;
+    this.openRequests.set(id, {
+      envelope,
+      arrivedNs: scheduler.nowNs,
+      committedIndex: invariants.committedIndex,
+    });
+    const { request, token = emptyByteString } = envelope;
+    const at = this.serves ? this.responseContext() : null;
+    const due =
+      at === null
+        ? null
+        : requiredRejection(at, request, token !== emptyByteString && token !== simulatorToken);
+    this.probe?.onRequest(envelope);
+    this.handle(Input.request, cause, id, envelope);
+    const isOpen = this.openRequests.has(id);
+    // Remember a put that is waiting for a leader. Skip requests with an auth token, which may instead be
+    // waiting for the member to apply the entry that issued the token.
+    if (
+      request.kind === 'put' &&
+      isOpen &&
+      token === emptyByteString &&
+      at?.member.leader === 0 &&
+      !at.state.auth.enabled
+    )
+      this.unproposed = id;
+    if (due !== null && (isOpen || this.succeeded === id))
+      invariants.responses.onWronglyAccepted(this.number, request.kind, due);
+    if (request.kind === 'move_leader' && isOpen && at?.state.auth.enabled === false) {
+      const { ids } = at.state;
+      invariants.ordering.onTransfer(
+        this.number,
+        ids.local(request.move_leader.targetID),
+        at.member.transferee,
+      );
+    }
+  }
+
+  /**
+   * Creates a watch stream for a process on this machine and returns its id. `receive` gets the member's
+   * frames. The process sends its own frames by calling the method `frame`.
+   */
+  createLocalStream(receive: (frame: StreamFrame) => void): number {
+    const stream = this.transport.watches.allocateId();
+    this.localStreams.set(stream, receive);
+    return stream;
+  }
+
+  private sendFrame(stream: number, frame: StreamFrame): void {
+    const receive = this.localStreams.get(stream);
+    if (receive === undefined) this.transport.watches.toClient(stream, frame);
+    else receive(frame);
+  }
+
+  /**
+   * Handles a v2 request from a program on the same machine. Returns false if the member does not accept
+   * requests now.
+   */
+  v2Request(call: number, request: V2Request, respond?: OpenV2Call['respond']): boolean {
+    if (!this.serves) return false;
+    const id = requestId(this.nextRequest++);
+    this.openV2Calls.set(id, {
+      call,
+      respond,
+      bytes: request.path.length + request.val.length,
+      arrivedNs: this.world.scheduler.nowNs,
+    });
+    this.handle(Input.v2Request, this.world.trace.length - 1, id, request);
+    return true;
+  }
+
+  /**
+   * Starts a v2 watch for a program on the same machine. Returns null if the member does not accept requests
+   * now.
+   */
+  v2Watch(request: V2Request): V2ReadResult | null {
+    const state = this.serves ? this.member?.state : null;
+    return state ? readV2(state.v2, request, this.clock.wallNs()) : null;
+  }
+
+  /**
+   * Gives the member one input, traces the changes, and ends the process if the member has stopped. A failed
+   * assertion in core is a panic and is reported as a violation. Any other exception is a simulator bug and
+   * aborts the run.
+   */
+  private handle(input: number, cause: number, token: number, payload: unknown): void {
+    this.cause = cause;
+    this.input = input;
+    try {
+      giveInput(this.requireMember(), input, token, payload);
+      this.world.invariants.onInput();
+    } catch (error) {
+      if (error instanceof FailpointCrash) {
+        const row = this.world.shared.addEvent('note', `n${this.number} ${error.message}`, cause);
+        this.crash(this.failpoints.firedMode ?? (this.disk.hasLied ? 'drop' : 'random'), row);
+        this.world.onTrigger('failpoint', this.number);
+        return;
+      }
+      if (!(error instanceof AssertionError)) throw error;
+      this.observation.onPanic(error.message);
+      this.end();
+      return;
+    }
+    this.observation.compare();
+    if (this.member?.role === 'leader') {
+      this.hasLed = true;
+      this.unproposed = null;
+    }
+    if (this.member?.stopped === true) this.observation.onStopped(this.member);
+    if (this.member?.failed === true || this.member?.stopped === true) this.end();
+  }
+
+  // --- The network, random and log interfaces that the member calls
+
+  callPeer(to: NodeId, call: PeerCall, token: Token): void {
+    const { number: from, incarnation } = this;
+    if (call.kind === 'hash_kv') this.hashRequestCounts[to] = (this.hashRequestCounts[to] ?? 0) + 1;
+    this.transport.peers.call(to, this.cause, { from, token, incarnation, call });
+  }
+
+  sendWatch(stream: number, response: WatchResponse): void {
+    this.respondedStreams.add(stream);
+    this.world.invariants.ordering.onWatchResponse(this.number, stream, response);
+    this.world.invariants.local.onWatchResponse(
+      this.number,
+      stream,
+      response,
+      this.config.watchResponseBytesMax,
+    );
+    if (response.fragment) this.world.onTrigger('fragment', this.number);
+    this.sendFrame(stream, { kind: 'response', response });
+  }
+
+  closeWatch(stream: number, reason: string): void {
+    this.respondedStreams.delete(stream);
+    this.refusedStream = stream;
+    const at = this.responseContext();
+    if (at !== null) this.world.invariants.responses.onStreamRefused(at, reason);
+    this.sendFrame(stream, { kind: 'closed', reason });
+  }
+
+  respondToPeer(id: RequestId, response: PeerResponse): void {
+    if (response.kind === 'lease_keep_alive' && response.ttl > 0) this.renewed();
+    this.lastPeerResponse = response;
+    this.transport.peers.respond(id, this.cause, response);
+  }
+
+  send(_to: NodeId, message: Message): void {
+    this.observeSend(message);
+    if (message.type === MessageType.prop) this.unproposed = null;
+    this.transport.sendMessage(this.number, this.cause, message);
+  }
+
+  sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
+    if (message.type === MessageType.snap) this.observation.onSnapshotSent(message.snapshot.metadata);
+    this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
+    this.world.onTrigger('snapshotSent', this.number);
+  }
+
+  /**
+   * Reports an outgoing Raft message to the invariants. For example, they record each acknowledged entry and
+   * granted vote, because those must survive a crash.
+   */
+  private observeSend(message: Message): void {
+    const { invariants } = this.world;
+    if (message.type === MessageType.appResp && !messageReject(message)) {
+      const index = messageIndex(message);
+      this.observation.onAcknowledged(message.term, index);
+      invariants.onAppendAcknowledged(this.number, index, this.requireMember().termAt(index));
+      if (index > this.requireMember().commitIndex)
+        invariants.ordering.onAcknowledged(this.number, message.term, index);
+    } else if (message.type === MessageType.voteResp && !messageReject(message)) {
+      this.observation.onLogUsed('vote');
+      invariants.onVoteGranted(this.number, message.term, message.to);
+      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
+    } else if (message.type === MessageType.vote) {
+      invariants.onVoteGranted(this.number, message.term, this.number);
+    } else if (message.type === MessageType.heartbeat) {
+      this.heartbeatSentNs = this.world.scheduler.nowNs;
+      invariants.ordering.onHeartbeat(this.number, message.term, message.context);
+      invariants.ordering.onCommitSent(this.number, message.term, message.to, message.commit);
+    } else if (message.type === MessageType.timeoutNow) {
+      this.observation.onTimeoutNowSent(message.to, message.term);
+    } else if (message.type === MessageType.app) {
+      invariants.ordering.onAppendSent(
+        this.number,
+        message.term,
+        message.to,
+        message.index + message.entries.length,
+      );
+      if (message.entries.length > 1) {
+        const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
+        invariants.local.onAppendSent(this.number, bytes, this.config.messageBytesMax);
+      }
+    } else if (message.type === MessageType.preVoteResp && !messageReject(message)) {
+      invariants.ordering.onPreVote(this.number, message.to, message.term);
+      invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
+    } else if (message.type === MessageType.readIndexResp) {
+      const voters = this.requireMember().configuration;
+      const { term, to, context } = message;
+      if (voters !== null) invariants.ordering.onReadConfirmed(this.number, term, to, context, voters);
+    }
+  }
+
+  respondV2(request: RequestId, response: V2Result): void {
+    const open = this.openV2Calls.get(request);
+    if (open === undefined) return;
+    this.openV2Calls.delete(request);
+    const at = this.responseContext();
+    if (at !== null && response.kind === 'refused')
+      this.world.invariants.responses.onV2Refusal(at, open.bytes, response.reason);
+    if (open.respond === undefined) this.world.v2.onResponse(open.call, response);
+    else open.respond(response);
+  }
+
+  private responseContext(arrivedNs = this.world.scheduler.nowNs): ResponseContext | null {
+    const member = this.requireMember();
+    const { state } = member;
+    if (state === null) return null;
+    const { scheduler, roster, stableSinceNs, machines } = this.world;
+    const { isTrue } = this.clock;
+    // A client may have added a member that has no machine.
+    const isAllHere = state.membership.list().every(({ id }) => id <= machines);
+    return {
+      member,
+      state,
+      config: this.config,
+      waitedNs: isTrue ? scheduler.nowNs - arrivedNs : Infinity,
+      isRemoved: !roster.members.includes(this.number),
+      peerActivity: isTrue ? this.peerActivity : null,
+      stableForNs: isTrue && isAllHere ? scheduler.nowNs - stableSinceNs : 0,
+    };
+  }
+
+  private renewed(): void {
+    const { role, term, configuration } = this.requireMember();
+    const { invariants, scheduler } = this.world;
+    if (role !== 'leader' || !this.clock.isTrue) return;
+    invariants.ordering.onRenewal(this.number, term, scheduler.nowNs);
+    const isAtOnce = this.input === Input.request || this.input === Input.peerRequest;
+    if (isAtOnce && configuration !== null)
+      invariants.ordering.onRenewedAtOnce(this.number, term, configuration);
+  }
+
+  private observeRename(path: string): void {
+    if (this.disk.faultsHit === 0)
+      this.world.invariants.ordering.onRename(this.number, path, this.disk.isUnsynced(path));
+  }
+
+  /** Reports a successful response to the invariants. */
+  private observeSuccess(
+    { envelope, arrivedNs, committedIndex }: OpenRequest,
+    response: ClientResponse,
+  ): void {
+    const { ordering } = this.world.invariants;
+    const { appliedIndex, term } = this.requireMember();
+    if (isLinearizable(envelope.request)) ordering.onRead(this.number, appliedIndex, committedIndex);
+    if (response.kind === 'lease_keep_alive')
+      ordering.onLeaseResponse(term, response.lease_keep_alive, arrivedNs);
+    if (response.kind !== 'lease_grant') return;
+    ordering.onLeaseResponse(term, response.lease_grant, arrivedNs);
+    this.world.onTrigger('lease', this.number);
+  }
+
+  respond(request: RequestId, response: ClientResponse): void {
+    if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
+    const open = this.openRequests.get(request);
+    if (open === undefined) return;
+    const { envelope } = open;
+    this.openRequests.delete(request);
+    this.probe?.onResponse(envelope, response);
+    if (response.kind !== 'error') {
+      this.succeeded = request;
+      this.observeSuccess(open, response);
+    }
+    const at = this.responseContext(open.arrivedNs);
+    if (at !== null) this.world.invariants.responses.onResponse(at, envelope.request, response);
+    if (envelope.respond !== undefined) return envelope.respond(response);
+    if (envelope.client === adminEndpoint) {
+      if (envelope.call === 0) return;
+      const text = this.world.admin.onResponse(envelope.call, response);
+      this.world.shared.addEvent('note', `n${this.number} responds: ${text}`, this.cause);
+      return;
+    }
+    this.transport.sendResponse(this.cause, this.number, envelope.client, {
+      call: envelope.call,
+      operation: envelope.operation,
+      response,
+    });
+  }
+
+  below(bound: number): number {
+    return this.electionRandom.below(bound);
+  }
+
+  enabled(level: LogLevel): boolean {
+    return level !== 'debug';
+  }
+
+  line(level: LogLevel, text: string): void {
+    const { trace } = this.world;
+    trace.add(Kind.log, this.number, this.cause, logLevelNames.indexOf(level), trace.string(text));
+  }
+}
+
+/** Whether the request is a non-serializable range, or a txn that contains one. */
+function isLinearizable(request: ClientRequest): boolean {
+  if (request.kind === 'txn') return [...request.txn.success, ...request.txn.failure].some(isLinearizable);
+  return request.kind === 'range' && request.range.serializable !== true;
+}
+
+/** The kinds of input. Numbers avoid allocating closures on this hot path. */
+const Input = {
+  start: 0,
+  timer: 1,
+  message: 2,
+  disk: 3,
+  request: 4,
+  snapshot: 5,
+  snapshotSent: 6,
+  peerRequest: 7,
+  peerResponse: 8,
+  stream: 9,
+  terminate: 10,
+  v2Request: 11,
+} as const;
+
+interface ArrivedCall {
+  readonly from: NodeId;
+  readonly call: PeerCall;
+}
+
+interface ArrivedSnapshot {
+  readonly message: Message;
+  readonly database: Uint8Array;
+}
+
+/** The auth token of the simulator's own requests. It has root's permissions. */
+export const simulatorToken = fromText('world.0');
+
+class SimulatorTokens extends TrackedTokens {
+  override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
+    return token === simulatorToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
+  }
+}
+
+/**
+ * Passes one input to the member. `input` is an `Input` value, which determines the meaning of `token` and
+ * `payload`.
+ */
+function giveInput(member: Member, input: number, token: number, payload: unknown): void {
+  if (input === Input.message) member.onMessage(payload as Message);
+  else if (input === Input.timer) member.onTimer(token);
+  else if (input === Input.disk) member.onDisk(token, payload as DiskErrorCode | null);
+  else if (input === Input.request) {
+    const { request, token: authToken } = payload as RequestEnvelope;
+    member.onRequest(requestId(token), request, authToken);
+  } else giveRare(member, input, token, payload);
+}
+
+function giveRare(member: Member, input: number, token: number, payload: unknown): void {
+  if (input === Input.start) member.start();
+  else if (input === Input.snapshot) {
+    const { message, database } = payload as ArrivedSnapshot;
+    member.onSnapshot(message, database);
+  } else if (input === Input.snapshotSent) member.onSnapshotSent(nodeId(token), payload as boolean);
+  else if (input === Input.peerRequest) {
+    const { from, call } = payload as ArrivedCall;
+    member.onPeerCall(requestId(token), from, call);
+  } else if (input === Input.peerResponse) member.onPeerResponse(token, payload as PeerResponse | null);
+  else if (input === Input.terminate) member.stop();
+  else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
+  else giveFrame(member, token, payload as StreamFrame);
+}
+
+function giveFrame(member: Member, stream: number, frame: StreamFrame): void {
+  if (frame.kind === 'open') member.onWatchOpen(stream, frame.window, frame.token);
+  else if (frame.kind === 'request') member.onWatchRequest(stream, frame.request);
+  else if (frame.kind === 'taken') member.onWatchTaken(stream, frame.count);
+  else if (frame.kind === 'closed') member.onWatchClosed(stream);
+}
+
+const clusterId = 1n;
+
+/**
+ * A client can add a member at an address that has no simulated machine. Such members get ids above this
+ * number.
+ */
+const machinesMax = 1_000_000;
+
+/** Derives a new member's id from its peer URL, as for the initial members: http://n4:2380 is n4. */
+function newMemberId(peerUrls: readonly string[]): bigint {
+  const [url = ''] = peerUrls;
+  const number = /^http:\/\/n(\d+):/.exec(url)?.[1];
+  return number === undefined ? BigInt(machinesMax + crc32c(0, toBytes(fromText(url)))) : BigInt(number);
+}
+
+/** Returns the configuration of each member. Members are named n1, n2, ... */
+export function memberConfigs(options: WorldOptions): MemberConfig[] {
+  const { bugs, member, knobs = {}, imported = [] } = options;
+  const machines = options.members + (options.spares ?? 0);
+  const ids = Array.from({ length: machines }, (_, i) => nodeId(i + 1));
+  const initialMembers = ids
+    .slice(0, options.members)
+    .map((id) => ({ id, name: `n${id}`, peerUrls: [`http://n${id}:2380`] }));
+  const bindings = imported.map(({ node }, i): readonly [NodeId, bigint] => [nodeId(i + 1), node]);
+  return ids.map((id) => ({
+    ...memberDefaults,
+    ...memberSettingsOf(knobs),
+    ...member,
+    id,
+    name: `n${id}`,
+    clientUrls: [`http://n${id}:2379`],
+    newMemberId: newMemberId,
+    joins: id > options.members,
+    clusterId: imported[0]?.cluster ?? clusterId,
+    initialMembers,
+    ids: new NodeIdTable(bindings),
+    // With a single imported data directory, the member starts a new one-member cluster. With several, the
+    // members keep their original cluster.
+    forceNewCluster: imported.length === 1,
+    bugs,
+  }));
+}
+
+// --- Reporting disk writes and syncs to the durability invariants
+
+function isLog(path: string): boolean {
+  return (
+    path.startsWith(walDirectory) &&
+    (path.length === walDirectory.length || path[walDirectory.length] === '/')
+  );
+}
+
+function logWatch(
+  world: World,
+  member: number,
+  done: SyncsDone,
+  onRename: DiskObserver['onRename'],
+): DiskObserver {
+  const { logs } = world.invariants;
+  return {
+    watches: isLog,
+    onRename,
+    onWrite: () => logs.onWrite(member),
+    onSyncStarted(sync) {
+      logs.onSyncStarted(member, sync);
+      world.onTrigger('sync', member);
+    },
+    onSyncDone(path, sync, failed) {
+      logs.onSyncDone(member, sync, path, failed);
+      if (path === dbPath) done.backend++;
+      else if (path.endsWith('.wal')) done.log++;
+      else if (path.endsWith('.wal.tmp')) done.newLogFiles++;
+    },
+    onSyncLost: (sync) => logs.onSyncLost(member, sync),
+  };
+}

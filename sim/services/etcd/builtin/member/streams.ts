@@ -1,0 +1,256 @@
+/**
+ * Simulates the connections that deliver in order: clients' watch streams, and calls between members other
+ * than Raft messages. When a link stops delivering, the connection fails after a timeout.
+ */
+import type { WatchRequest, WatchResponse } from '../../../../../core/api/watch.ts';
+import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { requestId, type RequestId } from '../../../../../core/base/ids.ts';
+import type { PeerResponse, PeerCall } from '../../../../../core/server/ports.ts';
+import { Kind } from '../../../../trace/kinds.ts';
+import type { WatchView } from '../../../../trace/machine_view.ts';
+import { otherTraffic } from '../../../../world/network.ts';
+import { peerCallTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
+import { Ev, type World } from '../../state/world.ts';
+
+/** A frame on a watch stream, in either direction. */
+export type StreamFrame =
+  | { readonly kind: 'open'; readonly window: number; readonly token: ByteString | undefined }
+  | { readonly kind: 'request'; readonly request: WatchRequest }
+  | { readonly kind: 'taken'; readonly count: number }
+  | { readonly kind: 'response'; readonly response: WatchResponse }
+  /** The other end has closed the stream or is unreachable. */
+  | { readonly kind: 'closed'; readonly reason: string };
+
+export interface StreamEnvelope {
+  readonly stream: number;
+  readonly frame: StreamFrame;
+}
+
+interface Stream {
+  readonly client: number;
+  readonly member: number;
+  /** The arrival time of the last frame in each direction, which keeps frames in order. */
+  lastToMemberNs: number;
+  lastToClientNs: number;
+  /** The revision of the last event that the member sent. */
+  revision: number | undefined;
+}
+
+/**
+ * Carries clients' watch streams. Each is a connection that is ordered and lossless while the link is open. A
+ * frame that cannot be delivered breaks the connection, and both ends notice after a timeout.
+ */
+export class WatchTransport {
+  private readonly world: World;
+  private readonly streams = new Map<number, Stream>();
+  private nextStream = 1;
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  /** Returns an id that no other stream of the run has. */
+  allocateId(): number {
+    return this.nextStream++;
+  }
+
+  /** Opens a stream to a member and returns its id. */
+  open(client: number, member: number, window: number, token: ByteString | undefined): number {
+    const stream = this.allocateId();
+    this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0, revision: undefined });
+    this.toMember(stream, { kind: 'open', window, token });
+    return stream;
+  }
+
+  toMember(id: number, frame: StreamFrame): void {
+    const stream = this.streams.get(id);
+    if (stream === undefined) return;
+    const atNs = this.carry(stream.client, stream.member, frame);
+    if (atNs < 0) this.break(id, stream);
+    else {
+      stream.lastToMemberNs = Math.max(stream.lastToMemberNs, atNs);
+      this.schedule(stream.lastToMemberNs, stream.member, id, frame);
+      if (frame.kind === 'closed') this.streams.delete(id);
+    }
+  }
+
+  toClient(id: number, frame: StreamFrame): void {
+    const stream = this.streams.get(id);
+    if (stream === undefined) return;
+    const atNs = this.carry(stream.member, stream.client, frame);
+    if (atNs < 0) this.break(id, stream);
+    else {
+      stream.lastToClientNs = Math.max(stream.lastToClientNs, atNs);
+      this.schedule(stream.lastToClientNs, stream.client, id, frame);
+      if (frame.kind === 'response')
+        stream.revision = frame.response.events.at(-1)?.kv.mod_revision ?? stream.revision;
+      if (frame.kind === 'closed') this.streams.delete(id);
+    }
+  }
+
+  /**
+   * Returns when a frame arrives, or -1 if the connection breaks. A frame that is lost, or is dropped by a
+   * full link queue, is retransmitted until the stream timeout.
+   */
+  private carry(from: number, to: number, frame: StreamFrame): number {
+    const { network, scheduler } = this.world;
+    const bytes = network.isBandwidthLimited(from, to) ? frameBytes(frame) : 0;
+    for (let lateNs = 0; lateNs <= streamTimeoutNs; lateNs += streamTimeoutNs / 8) {
+      const passage = network.send(from, to, scheduler.nowNs + lateNs, otherTraffic, bytes);
+      if (passage.corrupt) return -1;
+      if (passage.fate === 'deliver') return passage.deliverNs;
+      if (passage.fate === 'hold' || passage.reason === 'partition') return -1;
+    }
+    return -1;
+  }
+
+  private break(id: number, stream: Stream): void {
+    this.streams.delete(id);
+    const { scheduler } = this.world;
+    const frame: StreamFrame = { kind: 'closed', reason: 'connection lost' };
+    const atNs = scheduler.nowNs + streamTimeoutNs;
+    this.schedule(Math.max(atNs, stream.lastToMemberNs), stream.member, id, frame);
+    this.schedule(Math.max(atNs, stream.lastToClientNs), stream.client, id, frame);
+  }
+
+  private schedule(atNs: number, target: number, stream: number, frame: StreamFrame): void {
+    const envelope: StreamEnvelope = { stream, frame };
+    this.world.scheduler.schedule(atNs, Ev.stream, target, 0, 0, envelope);
+  }
+
+  /** Returns a member's open streams, for the viewer. */
+  servedBy(member: number): WatchView[] {
+    const { machines } = this.world.shared.sizes;
+    return [...this.streams.values()]
+      .filter((stream) => stream.member === member)
+      .map(({ client, revision }) => ({ client: client - machines, revision }));
+  }
+
+  /** Breaks all streams between a client and a member. */
+  reset(client: number, member: number): void {
+    for (const [id, stream] of this.streams) {
+      if (stream.client === client && stream.member === member) this.break(id, stream);
+    }
+  }
+
+  /**
+   * Closes a member's streams as its kernel would after the process exits. Clients notice after one network
+   * delay.
+   */
+  closeAll(member: number): void {
+    for (const [id, stream] of this.streams) {
+      if (stream.member === member) this.toClient(id, { kind: 'closed', reason: 'connection lost' });
+    }
+  }
+
+  /** Breaks the streams of a member whose process has ended. */
+  memberDown(member: number): void {
+    for (const [id, stream] of this.streams) if (stream.member === member) this.break(id, stream);
+  }
+
+  clientDown(client: number): void {
+    for (const [id, stream] of this.streams) if (stream.client === client) this.break(id, stream);
+  }
+}
+
+/** A call from one member to another. */
+export interface PeerCallEnvelope {
+  readonly from: number;
+  readonly token: number;
+  /** Identifies the caller's process, so that the response is dropped if the caller has restarted since. */
+  readonly incarnation: number;
+  readonly call: PeerCall;
+}
+
+/** Carries the HTTP calls between members. The caller always gets either a response or a timeout. */
+export class PeerCallTransport {
+  private readonly world: World;
+  private readonly open = new Map<RequestId, { readonly to: number; readonly envelope: PeerCallEnvelope }>();
+  private nextId = 1;
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  call(to: number, cause: number, envelope: PeerCallEnvelope): void {
+    const { machines, network, scheduler, trace } = this.world;
+    const { from, call } = envelope;
+    if (to > machines) {
+      this.fail(envelope);
+      return;
+    }
+    const sendEvent = trace.add(Kind.peerRequest, from, cause, to, trace.string(call.kind));
+    const bytes = network.isBandwidthLimited(from, to) ? frameBytes(call) : 0;
+    const passage = network.send(from, to, scheduler.nowNs, otherTraffic, bytes);
+    if (passage.fate === 'deliver' && !passage.corrupt) {
+      scheduler.schedule(passage.deliverNs, Ev.peerRequest, to, sendEvent, from, envelope);
+    } else this.fail(envelope);
+  }
+
+  /**
+   * Called when a call reaches the machine. Returns the id for its response, or null if it cannot be
+   * delivered.
+   */
+  arrive(to: number, envelope: PeerCallEnvelope, up: boolean): RequestId | null {
+    if (!up || !this.world.network.isOpen(envelope.from, to)) {
+      this.fail(envelope);
+      return null;
+    }
+    const id = requestId(this.nextId++);
+    this.open.set(id, { to, envelope });
+    return id;
+  }
+
+  respond(id: RequestId, cause: number, response: PeerResponse): void {
+    const { network, scheduler, trace } = this.world;
+    const call = this.open.get(id);
+    if (call === undefined) return;
+    this.open.delete(id);
+    const { to: from, envelope } = call;
+    const { from: caller, token, incarnation } = envelope;
+    const sendEvent = trace.add(Kind.peerResponse, from, cause, caller, trace.string(response.kind));
+    const bytes = network.isBandwidthLimited(from, caller) ? frameBytes(response) : 0;
+    const passage = network.send(from, caller, scheduler.nowNs, otherTraffic, bytes);
+    if (passage.fate !== 'deliver' || passage.corrupt) this.fail(envelope);
+    else {
+      const payload: PeerResponseEnvelope = { from, token, response, sendEvent };
+      scheduler.schedule(passage.deliverNs, Ev.peerResponse, caller, sendEvent, incarnation, payload);
+    }
+  }
+
+  /** Fails the pending calls to a member whose process has ended. */
+  memberDown(member: number): void {
+    for (const [id, { to, envelope }] of this.open) {
+      if (to !== member) continue;
+      this.open.delete(id);
+      this.fail(envelope);
+    }
+  }
+
+  /** Makes the caller time out. */
+  private fail({ from, token, incarnation }: PeerCallEnvelope): void {
+    const { scheduler } = this.world;
+    const payload: PeerResponseEnvelope = { from: 0, token, response: null, sendEvent: -1 };
+    scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerResponse, from, -1, incarnation, payload);
+  }
+}
+
+export interface PeerResponseEnvelope {
+  /** The responding member, or 0 on a timeout. */
+  readonly from: number;
+  readonly token: number;
+  readonly response: PeerResponse | null;
+  /** The trace event that records the sending of the response, or -1 on a timeout. */
+  readonly sendEvent: number;
+}
+
+/** Estimates a value's protobuf size: the length of strings and byte arrays, plus a few bytes per field. */
+export function frameBytes(value: unknown): number {
+  if (typeof value === 'string' || value instanceof Uint8Array) return 2 + value.length;
+  if (typeof value === 'number' || typeof value === 'bigint') return 5;
+  if (typeof value === 'boolean') return 2;
+  if (typeof value !== 'object' || value === null) return 0;
+  let bytes = 2;
+  for (const part of Array.isArray(value) ? value : Object.values(value)) bytes += frameBytes(part);
+  return bytes;
+}

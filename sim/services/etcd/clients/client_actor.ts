@@ -1,0 +1,750 @@
+/**
+ * A simulated etcd client. It runs the client library from core/ on the simulated clock and network, driven
+ * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
+ * recorded (see call_history.ts).
+ */
+import type { LeaseKeepAliveResponse } from '../../../../core/api/lease.ts';
+import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import type { WatchRequest } from '../../../../core/api/watch.ts';
+import { assert } from '../../../../core/base/assert.ts';
+import { type ByteString, fromText } from '../../../../core/base/bytes.ts';
+import { type NodeId, nodeId, type RequestId } from '../../../../core/base/ids.ts';
+import {
+  type CallOptions,
+  type ClientEffect,
+  type EtcdClient,
+  etcdClient,
+  type KeeperId,
+  type Outcome,
+  type WatchUpdate,
+  type WatchId,
+} from '../../../../core/client/api.ts';
+import type { CallId, ClientPorts, WaitId } from '../../../../core/client/calls.ts';
+import { Client, type ClientOptions } from '../../../../core/client/client.ts';
+import { bytes, prefixRange } from '../../../../core/client/keys.ts';
+import { withNamespace } from '../../../../core/client/recipes/namespace.ts';
+import { nsPerMs, nsPerSecond, watchWindow } from '../../../../core/limits.ts';
+import type { Random, StreamId, Token } from '../../../../core/ports.ts';
+import { revisionOf } from '../checkers/history/etcd_history.ts';
+import type { ClientCall } from '../faults/client.ts';
+import { RandomStream } from '../../../world/random.ts';
+import {
+  isSleep,
+  isUntil,
+  type Script,
+  ScriptRunner,
+  sleep,
+  type ScriptWait,
+  wakeDelayNs,
+} from '../../../world/script.ts';
+import {
+  anyClientRequest,
+  type AnyRequestOptions,
+  anyV2Request,
+  anyWatchRequest,
+  usualKinds,
+} from '../workload/any_request.ts';
+import {
+  type CallHistory,
+  CallRecorder,
+  type RecordedWatch,
+  type TextResult,
+  toTextResult,
+  textRequests,
+} from './call_history.ts';
+import { simulatorToken } from '../builtin/member/process.ts';
+import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
+import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
+import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
+import { Ev, type World } from '../state/world.ts';
+
+/** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
+const immediateResultsMax = 100_000;
+
+/**
+ * The size limit of fuzzed (hostile) requests. It is large enough to exceed a member's limits, and small
+ * enough to keep the checkers fast.
+ */
+const hostileSizeMax = 300;
+
+/** The requests with which an administrator can stop a cluster or lock out all clients. */
+const adminKinds: ReadonlySet<string> = new Set([
+  'member_add',
+  'member_remove',
+  'member_update',
+  'member_promote',
+  'move_leader',
+  'alarm',
+  'auth_enable',
+]);
+
+/** The call number of a v2 request whose response is ignored. */
+export const ignoredCall = 0;
+
+/**
+ * Carries a client's requests and watch streams. It passes what comes back to the actor's `response` and
+ * `frame`, never from within one of these methods.
+ */
+export interface ClientTransport {
+  /** The client stops waiting for the response at `deadlineNs`. */
+  sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void;
+  readonly watches: Pick<WatchTransport, 'open' | 'toMember' | 'clientDown'>;
+}
+
+interface ClientProcess {
+  readonly client: Client;
+  readonly recorder: CallRecorder;
+  readonly injectedCalls: InjectedCalls;
+}
+
+export class ClientActor implements ClientPorts {
+  readonly clock: ClientPorts['clock'] = this;
+  readonly random: Random;
+  readonly workloadClient: WorkloadClient;
+  /** The client's number, from 1. */
+  readonly number: number;
+  readonly endpoint: number;
+  /** Whether the workload script has ended, or was killed with the client's process. */
+  finished = false;
+  /** Whether the workload script has done anything other than sleep, such as making a request. */
+  hasRequested = false;
+  /** Whether the workload phase is over, so that the script should finish. */
+  over = false;
+
+  private readonly world: World;
+  private readonly transport: ClientTransport;
+  private readonly history: CallHistory;
+  private readonly options: ClientOptions;
+  private process: ClientProcess;
+  /**
+   * Incremented each time the client's process is killed. Timers that were set in an earlier generation are
+   * ignored.
+   */
+  private generation = 0;
+  /** Whether the process has died and has not been restarted. */
+  isGone = false;
+  /**
+   * The first operation id of the client's current process, or Infinity while the process is dead. Responses
+   * to operations with lower ids are dropped.
+   */
+  private firstOperation = 0;
+  private runner: ScriptRunner | null = null;
+  /**
+   * Incremented each time the script yields. A scheduled wake-up carries this number, and is ignored if the
+   * number has changed since.
+   */
+  private wait = 0;
+  /** The id of the client library operation that the script is waiting for, or 0 if none. */
+  private waiting: WaitId = 0;
+  /** The script's last request to the client library, and when the script made it. */
+  private lastWait: ScriptWait | null = null;
+  private requestedNs = 0;
+  /** The interval at which the client reads one frame from its watch streams. 0 means immediately. */
+  takeEveryMs = 0;
+  /** Incremented when `takeEveryMs` changes, to invalidate scheduled reads. */
+  private pace = 0;
+  /** The frames that have arrived on the client's watch streams but that it has not read yet. */
+  private readonly unread: StreamEnvelope[] = [];
+  /** Whether the client ignores all responses. */
+  isDeaf = false;
+  /**
+   * The calls and watch streams that carry fuzzed (hostile) requests. Their responses are read but not passed
+   * to the workload script.
+   */
+  private readonly hostileCalls = new Set<WaitId>();
+  private readonly hostileStreams = new Set<StreamId>();
+  /**
+   * The most recent lease ids that fuzzed requests tried to grant. Later fuzzed requests refer to these ids.
+   */
+  private leases: readonly bigint[] = [1n];
+  /**
+   * The current watch stream, and the watches that were requested on it and not rejected. `watches` is
+   * cleared when the client learns that the stream has ended.
+   */
+  private stream = { id: -1, watches: new Set<WatchId>(), pendingCreates: [] as WatchId[] };
+  /** The highest revision that the client has seen. */
+  private revision = 1;
+  /**
+   * `renewals` holds the send time of each pending lease renewal. `guaranteedUntilNs` holds the time until
+   * which the renewal responses guarantee that each lease exists.
+   */
+  private readonly renewals = new Map<RequestId, number>();
+  private readonly guaranteedUntilNs = new Map<bigint, number>();
+  /**
+   * For each lease with no renewal pending: when the last response arrived, and when the next renewal is due.
+   */
+  private readonly nextRenewals = new Map<bigint, { readonly respondedNs: number; readonly dueNs: number }>();
+  /** The call options of the script's `get`, `put`, `delete` and `compareAndSwap`. */
+  textOptions: CallOptions = {};
+  /**
+   * Whether the script is waiting for `get`, `put`, `delete` or `compareAndSwap`, whose etcd response must be
+   * converted to a plain value.
+   */
+  private waitsForText = false;
+
+  constructor(
+    world: World,
+    transport: ClientTransport,
+    number: number,
+    members: readonly NodeId[],
+    history: CallHistory,
+  ) {
+    this.world = world;
+    this.transport = transport;
+    this.number = number;
+    this.endpoint = world.shared.endpointOfClient(number);
+    this.history = history;
+    const random = world.random.fork(`client/${number}`);
+    this.random = random.fork('retry');
+    this.options = {
+      endpoints: members,
+      start: number - 1,
+      timeoutMs: world.knob('clientTimeoutMs'),
+      watchWindow: world.knob('clientWatchWindow'),
+    };
+    this.process = this.newProcess(number);
+    this.workloadClient = this.scriptClient(
+      number,
+      random,
+      etcdClient(random.fork('etcd'), world.options.bugs),
+    );
+  }
+
+  /**
+   * Creates a fresh client library instance with its recorder. `process` is its logical process number in the
+   * history.
+   */
+  private newProcess(process: number): ClientProcess {
+    const recorder = new CallRecorder(this.world, this.history, this.number, process);
+    const client = new Client(this, this.options, recorder);
+    return { client, recorder, injectedCalls: new InjectedCalls(client, recorder) };
+  }
+
+  /** Whether a call is pending. */
+  get busy(): boolean {
+    return this.process.recorder.openCalls > 0;
+  }
+
+  get openWatches(): readonly RecordedWatch[] {
+    return this.isGone ? [] : [...this.process.recorder.openWatches];
+  }
+
+  get lastStream(): StreamId {
+    return this.stream.id;
+  }
+
+  /**
+   * An open watch that the client library has not yet requested on its current watch stream, if there is one.
+   */
+  get unresumedWatch(): RecordedWatch | undefined {
+    return this.isGone ? undefined : this.process.recorder.findWatchExcept(this.stream.watches);
+  }
+
+  // --- Running the workload script
+
+  start(script: Script): void {
+    this.finished = false;
+    this.waiting = 0;
+    this.runner = new ScriptRunner(script);
+    this.runScript(this.runner.resume(this.nowNs(), undefined));
+  }
+
+  /**
+   * Stops the workload script and all lease keep-alive loops. Pending calls still get their responses, and
+   * open watches keep receiving events.
+   */
+  stop(): void {
+    this.runner = null;
+    this.waiting = 0;
+    this.process.injectedCalls.stop();
+    this.process.client.stopKeepers();
+  }
+
+  wake(wait: number): void {
+    if (this.runner !== null && wait === this.wait) this.runScript(this.runner.wake(this.nowNs()));
+  }
+
+  /** Runs the script until it has to wait. */
+  private runScript(first: ScriptWait | null): void {
+    let wait = first;
+    for (let steps = 0; wait !== null; steps++) {
+      assert(
+        steps < immediateResultsMax,
+        'a script made too many calls without waiting: is it in an endless loop?',
+      );
+      this.wait++;
+      this.hasRequested ||= !isSleep(wait);
+      if (isSleep(wait) || isUntil(wait)) {
+        const dueNs = this.nowNs() + wakeDelayNs(wait);
+        this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
+        return;
+      }
+      if (wait.kind === 'signOut') this.process.recorder.user = null;
+      this.waitsForText = wait.kind === 'call';
+      this.lastWait = wait;
+      this.requestedNs = this.nowNs();
+      const begun = this.process.client.begin(
+        wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as ClientEffect),
+      );
+      if (!begun.done) {
+        this.waiting = begun.wait;
+        return;
+      }
+      wait = (this.runner as ScriptRunner).resume(this.nowNs(), this.deliverResult(begun.result));
+    }
+    this.finished = true;
+  }
+
+  private deliverResult(result: unknown): unknown {
+    const lastWait = this.lastWait as ClientEffect;
+    if (lastWait.kind === 'watchNext')
+      this.process.recorder.onWatchRead(lastWait.watch, result as WatchUpdate | null);
+    return result;
+  }
+
+  /** Whether the script has waited longer than the timeout that it specified. */
+  get isOverdue(): boolean {
+    if (this.runner === null || this.waiting === 0) return false;
+    const { timeoutNs = Infinity } = this.lastWait as { readonly timeoutNs?: number };
+    return this.nowNs() > this.requestedNs + Math.max(0, timeoutNs);
+  }
+
+  private textRequest(request: ClientRequest): ClientEffect {
+    this.process.recorder.isText = true;
+    return { kind: 'request', request, options: this.textOptions };
+  }
+
+  resume(wait: WaitId, result: unknown): void {
+    if (this.runner === null || wait !== this.waiting) {
+      if (this.hostileCalls.delete(wait)) this.countHostile(result as Outcome);
+      else this.process.injectedCalls.onOutcome(wait, result as Outcome);
+      return;
+    }
+    this.waiting = 0;
+    const given = this.waitsForText ? resultOf(result as Outcome) : this.deliverResult(result);
+    this.runScript(this.runner.resume(this.nowNs(), given));
+  }
+
+  // --- Calls that the nemesis or the user injects
+
+  /** Whether the call can be injected now. */
+  permits(call: ClientCall): boolean {
+    return !this.isGone && this.process.injectedCalls.permits(call);
+  }
+
+  /** Makes an injected call, concurrently with the script. `cause` is the fault's trace event. */
+  injectCall(call: ClientCall, cause: number): void {
+    this.process.injectedCalls.injectCall(call, cause);
+  }
+
+  // --- Faults that make the client misbehave
+
+  setDeaf(deaf: boolean): void {
+    this.isDeaf = deaf;
+    if (this.takeEveryMs === 0) this.takeAll();
+  }
+
+  /** Kills the client's process. Members notice only by timeout, as after a power loss. */
+  vanish(): void {
+    this.isGone = true;
+    this.generation++;
+    this.firstOperation = Infinity;
+    this.runner = null;
+    this.finished = true;
+    this.unread.length = 0;
+    this.hostileCalls.clear();
+    this.transport.watches.clientDown(this.endpoint);
+  }
+
+  comeBack(): void {
+    this.isGone = false;
+    this.firstOperation = this.history.nextId();
+    this.process = this.newProcess(this.history.newProcess());
+  }
+
+  sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void {
+    for (let number = first; number < first + count; number++) this.sendOneHostile(number, asAdmin, cause);
+  }
+
+  /**
+   * Sends one fuzzed request, generated from the seed `number`. One in ten opens a watch stream, one in ten
+   * is a v2 request, and the rest go through the client library.
+   */
+  private sendOneHostile(number: number, asAdmin: boolean, cause: number): void {
+    const { revision, world } = this;
+    const random = new RandomStream(`hostile/${number}`);
+    const member = random.between(1, world.options.members);
+    const options: AnyRequestOptions = {
+      hostilePercent: 70,
+      sizeMax: hostileSizeMax,
+      revision,
+      compacted: Math.max(0, revision - 20),
+      members: Array.from({ length: world.options.members }, (_, i) => BigInt(i + 1)),
+      leases: this.leases,
+      kinds: usualKinds.filter((kind) => asAdmin || !adminKinds.has(kind)),
+    };
+    const way = random.below(10);
+    if (way === 0) {
+      const stream = this.openStream(nodeId(member), watchWindow, undefined);
+      this.hostileStreams.add(stream);
+      for (let i = random.between(1, 4); i > 0; i--)
+        this.sendStream(stream, anyWatchRequest(random, options));
+    } else if (way === 1) world.v2.sender(member, ignoredCall, anyV2Request(random, options));
+    else {
+      this.process.recorder.injected = { cause };
+      const request = this.withNewLease(anyClientRequest(random, options), BigInt(number));
+      const begun = this.process.client.begin({ kind: 'request', request, options: {} });
+      if (!begun.done) this.hostileCalls.add(begun.wait);
+    }
+  }
+
+  private countHostile({ status }: Outcome): void {
+    const { facts } = this.world;
+    if (status === 'ok') facts.hostileDone++;
+    else if (status === 'fail') facts.hostileRefused++;
+  }
+
+  /** Gives a lease grant a fresh id, because the store checker assumes that lease ids are never reused. */
+  private withNewLease(request: ClientRequest, id: bigint): ClientRequest {
+    if (request.kind !== 'lease_grant') return request;
+    const ID = request.lease_grant.TTL % 2 === 0 ? id : -id;
+    this.leases = [...this.leases.slice(-3), ID];
+    return { kind: 'lease_grant', lease_grant: { ...request.lease_grant, ID } };
+  }
+
+  // --- The client library's clock and network, and the events that reach the client
+
+  nowNs(): number {
+    return this.world.scheduler.nowNs;
+  }
+
+  armTimer(token: Token, delayNs: number): void {
+    const dueNs = this.nowNs() + delayNs;
+    this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
+  }
+
+  send(
+    to: NodeId,
+    attempt: RequestId,
+    request: ClientRequest,
+    token: ByteString | undefined,
+    call: CallId,
+  ): void {
+    const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
+    const { endpoint: client } = this;
+    this.process.recorder.onSent(call, attempt);
+    if (request.kind === 'lease_keep_alive') {
+      this.renewals.set(attempt, this.nowNs());
+      this.nextRenewals.delete(request.lease_keep_alive.ID);
+    }
+    const signed = token ?? this.ownToken;
+    const envelope = { client, call: attempt, operation, request, token: signed };
+    this.transport.sendRequest(invokeEvent, to, envelope, deadlineNs);
+  }
+
+  /**
+   * The auth token to send if the client library has none. With an imported data directory the passwords are
+   * unknown, so clients use a built-in token with root's permissions.
+   */
+  private get ownToken(): ByteString | undefined {
+    return this.world.options.imported === undefined ? undefined : simulatorToken;
+  }
+
+  openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId {
+    return this.transport.watches.open(this.endpoint, to, window, token ?? this.ownToken);
+  }
+
+  sendStream(stream: StreamId, request: WatchRequest): void {
+    if (request.kind === 'create' && !this.hostileStreams.has(stream)) {
+      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set(), pendingCreates: [] };
+      const { watch_id: id = 0 } = request.create;
+      this.stream.watches.add(id);
+      this.stream.pendingCreates.push(id);
+      this.process.recorder.onWatchRequested(id);
+    }
+    this.transport.watches.toMember(stream, { kind: 'request', request });
+  }
+
+  takeStream(stream: StreamId, count: number): void {
+    this.transport.watches.toMember(stream, { kind: 'taken', count });
+  }
+
+  closeStream(stream: StreamId): void {
+    this.ended(stream);
+    this.transport.watches.toMember(stream, { kind: 'closed', reason: 'the client closed it' });
+  }
+
+  private ended(stream: StreamId): void {
+    if (this.stream.id === stream) this.stream.watches.clear();
+  }
+
+  timer(token: Token, generation: number): void {
+    if (generation !== this.generation) return;
+    const { client, recorder } = this.process;
+    client.onTimer(token);
+    recorder.onTimer((keeper) => client.keeperState(keeper));
+  }
+
+  /**
+   * Handles a frame that arrived on a watch stream. A client that reads slowly or not at all queues the
+   * frame.
+   */
+  frame(envelope: StreamEnvelope): void {
+    if (this.isGone) return;
+    if (this.takeEveryMs === 0 && !this.isDeaf) this.take(envelope);
+    else this.unread.push(envelope);
+  }
+
+  /**
+   * Makes the client read one stream frame every `ms`. 0 means immediately, starting with the queued frames.
+   */
+  takeEvery(ms: number): void {
+    this.takeEveryMs = ms;
+    this.pace++;
+    if (ms > 0) this.scheduleTake();
+    else this.takeAll();
+  }
+
+  private takeAll(): void {
+    if (!this.isDeaf) for (const envelope of this.unread.splice(0)) this.take(envelope);
+  }
+
+  /** Reads one queued frame, unless the interval has changed since this read was scheduled. */
+  takeOne(pace: number): void {
+    if (pace !== this.pace) return;
+    const envelope = this.isDeaf ? undefined : this.unread.shift();
+    if (envelope !== undefined) this.take(envelope);
+    this.scheduleTake();
+  }
+
+  private scheduleTake(): void {
+    const dueNs = this.nowNs() + this.takeEveryMs * nsPerMs;
+    this.world.scheduler.schedule(dueNs, Ev.clientTake, this.endpoint, this.pace, 0, null);
+  }
+
+  private take({ stream, frame }: StreamEnvelope): void {
+    if (frame.kind === 'closed') this.ended(stream);
+    if (frame.kind === 'response' && frame.response.created && stream === this.stream.id) {
+      // Create responses arrive in request order, and a rejection does not name its watch.
+      const watch = this.stream.pendingCreates.shift();
+      if (frame.response.canceled && watch !== undefined) this.stream.watches.delete(watch);
+    }
+    if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
+    else if (frame.kind === 'response') this.process.client.onStreamResponse(stream, frame.response);
+    else if (frame.kind === 'closed') this.process.client.onStreamClosed(stream);
+  }
+
+  response({ call, operation, response }: ResponseEnvelope): void {
+    if (this.isDeaf || operation < this.firstOperation) return;
+    if (response !== null && response.kind !== 'error')
+      this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
+    this.process.recorder.onResponse(call, response);
+    if (response === null) this.process.client.onRefused(call);
+    else this.process.client.onResponse(call, response);
+    if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
+  }
+
+  /**
+   * Handles a lease renewal's response. Checks that the client library does not consider the lease alive for
+   * longer than the renewals guarantee: the returned TTL, counted from when the renewal was sent.
+   */
+  private renewed(attempt: RequestId, { ID, TTL }: LeaseKeepAliveResponse): void {
+    const requestedNs = this.renewals.get(attempt) ?? -Infinity;
+    this.renewals.delete(attempt);
+    const guaranteedUntilNs = Math.max(
+      this.guaranteedUntilNs.get(ID) ?? -Infinity,
+      requestedNs + TTL * nsPerSecond,
+    );
+    this.guaranteedUntilNs.set(ID, guaranteedUntilNs);
+    const { ordering } = this.world.invariants;
+    const { client, recorder } = this.process;
+    recorder.onResponseHandled((keeper) => client.keeperState(keeper));
+    const untilNs = client.keptUntilNs(ID);
+    ordering.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
+    // If the lease's deadline now derives from this response, the keep-alive loop accepted it, so the next
+    // renewal is due after a third of the TTL. A response to an abandoned attempt does not count.
+    if (TTL > 0 && untilNs === requestedNs + TTL * nsPerSecond)
+      this.nextRenewals.set(ID, { respondedNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
+  }
+
+  /**
+   * Returns the leases that the client is keeping alive but has failed to renew: more than a third of the TTL
+   * has passed since the last renewal response. Only responses that arrived at or after `fromNs` count.
+   */
+  unrenewed(fromNs: number): bigint[] {
+    const late: bigint[] = [];
+    for (const [lease, { respondedNs, dueNs }] of this.nextRenewals) {
+      if (this.nowNs() <= dueNs) continue;
+      if (this.isGone || this.process.client.keptUntilNs(lease) < this.nowNs())
+        this.nextRenewals.delete(lease);
+      else if (respondedNs >= fromNs) late.push(lease);
+    }
+    return late;
+  }
+
+  // --- The client API that workload scripts call
+
+  private scriptClient(number: number, random: RandomStream, etcd: EtcdClient): WorkloadClient {
+    function* call<Value>(wanted: ClientRequest): Script<CallResult<Value>> {
+      return (yield { kind: 'call', call: wanted }) as CallResult<Value>;
+    }
+    const isOver = (): boolean => this.over;
+    return {
+      number,
+      members: this.world.options.members,
+      random,
+      etcd,
+      get over(): boolean {
+        return isOver();
+      },
+      v2: (member, request) => this.world.v2.call(number, member, request),
+      v2Watch: (member, request) => this.world.v2Watches.begin(number, member, request),
+      note: (topic, data) => this.world.shared.addClientNote(number, topic, data),
+      sleep,
+      get: (key) => call<string | null>(textRequests.get(key)),
+      put: (key, value) => call<null>(textRequests.put(key, value)),
+      delete: (key) => call<boolean>(textRequests.delete(key)),
+      compareAndSwap: (key, expected, value) =>
+        call<boolean>(textRequests.compareAndSwap(key, expected, value)),
+    };
+  }
+}
+
+function resultOf(outcome: Outcome): CallResult<TextResult['value']> {
+  if (outcome.status !== 'ok') return { status: outcome.status, message: outcome.message };
+  const { value, revision } = toTextResult(outcome.response);
+  return { status: 'ok', value, revision };
+}
+
+type Request = Exclude<ClientCall, { readonly kind: 'watch' | 'stopKeeping' }>;
+
+/** Makes the calls that are injected into one client. No script waits for their responses. */
+class InjectedCalls {
+  private readonly client: Client;
+  private readonly recorder: CallRecorder;
+  /** By pending grant call: the lease to keep alive once the grant succeeds. */
+  private readonly toKeep = new Map<WaitId, number>();
+  private readonly kept = new Map<number, KeeperId>();
+
+  constructor(client: Client, recorder: CallRecorder) {
+    this.client = client;
+    this.recorder = recorder;
+  }
+
+  /** Whether the call can be made now. */
+  permits(call: ClientCall): boolean {
+    return call.kind !== 'stopKeeping' || this.kept.has(call.lease);
+  }
+
+  /**
+   * Makes a call on behalf of the nemesis or the user. `cause` is the trace event that requested the call.
+   */
+  injectCall(call: ClientCall, cause: number): void {
+    if (call.kind === 'stopKeeping') {
+      this.stopKeeping(call.lease);
+      return;
+    }
+    this.recorder.injected = { cause };
+    if (call.kind === 'watch') this.watch(call);
+    else {
+      this.recorder.isText = isText(call);
+      const request = requestOf(call);
+      const begun = this.client.begin({ kind: 'request', request, options: optionsOf(call) });
+      if (call.kind === 'grant' && call.keep && !begun.done) this.toKeep.set(begun.wait, call.lease);
+    }
+  }
+
+  private watch({ key, prefix, startRevision }: Extract<ClientCall, { readonly kind: 'watch' }>): void {
+    const range = prefix === true ? prefixRange(fromText(key)) : { key: fromText(key) };
+    const from = startRevision === undefined ? {} : { start_revision: startRevision };
+    this.client.begin({ kind: 'watch', options: { ...range, ...from } });
+  }
+
+  private stopKeeping(lease: number): void {
+    const keeper = this.kept.get(lease);
+    this.kept.delete(lease);
+    if (keeper !== undefined) this.client.begin({ kind: 'keeperStop', keeper });
+  }
+
+  /**
+   * Handles the outcome of an injected call. If it was a successful grant with `keep`, starts the lease's
+   * keep-alive loop.
+   */
+  onOutcome(wait: WaitId, outcome: Outcome): void {
+    const lease = this.toKeep.get(wait);
+    this.toKeep.delete(wait);
+    if (lease === undefined || outcome.status !== 'ok' || outcome.response.kind !== 'lease_grant') return;
+    const { ID, TTL } = outcome.response.lease_grant;
+    const begun = this.client.begin({ kind: 'keep', lease: ID, ttlSeconds: TTL });
+    if (begun.done) this.kept.set(lease, begun.result as KeeperId);
+  }
+
+  /**
+   * Forgets which leases are being kept alive. Grants that are still pending will not start a keep-alive
+   * loop.
+   */
+  stop(): void {
+    this.toKeep.clear();
+    this.kept.clear();
+  }
+}
+
+/**
+ * Whether the call is a linearizable get of the current value, a delete or a put without a lease. These are recorded like the
+ * workload's own `get`, `delete` and `put`, so that they are checked and displayed in the same way.
+ */
+function isText(call: Request): boolean {
+  if (call.kind === 'get') return call.serializable !== true && call.revision === undefined;
+  return call.kind === 'delete' || (call.kind === 'put' && call.lease === undefined);
+}
+
+function requestOf(call: Request): ClientRequest {
+  switch (call.kind) {
+    case 'put': {
+      const lease = call.lease === undefined ? {} : { lease: BigInt(call.lease) };
+      return { kind: 'put', put: { key: fromText(call.key), value: fromText(call.value), ...lease } };
+    }
+    case 'get': {
+      const past = call.revision === undefined ? {} : { revision: call.revision };
+      return { kind: 'range', range: { key: fromText(call.key), ...serializable(call), ...past } };
+    }
+    case 'compact':
+      return { kind: 'compact', compact: { revision: call.revision } };
+    case 'defragment':
+      return { kind: 'defragment', defragment: {} };
+    case 'range':
+      return { kind: 'range', range: { ...prefixRange(fromText(call.prefix)), ...serializable(call) } };
+    case 'delete':
+      return { kind: 'delete_range', delete_range: { key: fromText(call.key) } };
+    case 'grant':
+      return { kind: 'lease_grant', lease_grant: { TTL: call.ttlSeconds, ID: BigInt(call.lease) } };
+    case 'revoke':
+      return { kind: 'lease_revoke', lease_revoke: { ID: BigInt(call.lease) } };
+  }
+}
+
+function serializable(call: { readonly serializable?: boolean }): { readonly serializable?: true } {
+  return call.serializable === true ? { serializable: true } : {};
+}
+
+function optionsOf({ via }: Request): CallOptions {
+  return via === undefined ? {} : { endpoint: nodeId(via) };
+}
+
+type KeyCalls = Pick<WorkloadClient, 'etcd' | 'get' | 'put' | 'delete' | 'compareAndSwap'>;
+
+/**
+ * Returns a view of the client that prefixes all keys. The script does not see the prefix, but the history
+ * and the trace do.
+ */
+export function withPrefix(client: WorkloadClient, prefix: string): WorkloadClient {
+  const calls: KeyCalls = {
+    etcd: withNamespace(client.etcd, bytes(prefix)),
+    get: (key) => client.get(prefix + key),
+    put: (key, value) => client.put(prefix + key, value),
+    delete: (key) => client.delete(prefix + key),
+    compareAndSwap: (key, expected, value) => client.compareAndSwap(prefix + key, expected, value),
+  };
+  // Inherit the other properties instead of copying them, because they can change.
+  return Object.assign(Object.create(client) as WorkloadClient, calls);
+}

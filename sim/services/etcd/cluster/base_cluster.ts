@@ -1,0 +1,173 @@
+/**
+ * What a cluster has, whichever implementation of etcd its members run: the clients and their history, the
+ * violations, the limits on disk damage, and the view that the nemesis has of the members. `Cluster` runs
+ * detcd's own etcd, and upstream/cluster.ts runs etcd's releases.
+ */
+import { nodeId } from '../../../../core/base/ids.ts';
+import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
+import type { VirtualDisk } from '../../../world/disk/disk.ts';
+import { type DiskImage, loadImage } from '../../../world/disk/image.ts';
+import { CallHistory } from '../clients/call_history.ts';
+import { ClientActor, type ClientTransport } from '../clients/client_actor.ts';
+import type { EtcdFaultContext } from '../faults/context.ts';
+import { invariantGuarantees, type InvariantViolation, latentInvariants } from '../invariants/invariants.ts';
+import { LogCopies } from '../state/log_copies.ts';
+import type { EtcdMachine } from '../state/machine.ts';
+import type { World } from '../state/world.ts';
+
+/** An invariant violation with the trace event that marks it. */
+export interface TracedViolation extends InvariantViolation {
+  readonly atNs: number;
+  readonly event: number;
+}
+
+/** The members and clients of one run. */
+export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
+  readonly injector: FaultInjector;
+  readonly world: World;
+  /** The members and spares, by number from 1. */
+  readonly processes: readonly Machine[];
+  readonly clients: readonly ClientActor[];
+  readonly history: CallHistory;
+  readonly copies: LogCopies;
+  abstract readonly faultContext: EtcdFaultContext;
+  readonly violations: TracedViolation[] = [];
+  /** The violations that are expected, because the disk damage exceeded what Raft tolerates. */
+  readonly expected: TracedViolation[] = [];
+  private violationsSeen = 0;
+
+  constructor(
+    world: World,
+    injector: FaultInjector,
+    processes: readonly Machine[],
+    transport: ClientTransport,
+    images: readonly DiskImage[] = world.options.imported ?? [],
+  ) {
+    const { shared, options, invariants } = world;
+    this.injector = injector;
+    this.world = world;
+    this.processes = processes;
+    for (const [position, directory] of images.entries()) loadImage(this.disk(position + 1), directory);
+    // Operation 0 stands for requests that belong to no client.
+    shared.nextOperationId();
+    this.history = new CallHistory(options.clients, () => shared.nextOperationId());
+    const ids = processes.map(({ number }) => nodeId(number));
+    this.clients = Array.from(
+      { length: options.clients },
+      (_, i) => new ClientActor(world, transport, i + 1, ids, this.history),
+    );
+    this.copies = new LogCopies(world, processes);
+    invariants.expects = (violation) => this.copies.expects(violation);
+    invariants.logs.forgives = (member) => this.copies.forgives(member);
+    world.onInternalRequest = (member, request) =>
+      this.history.addInternalRequest(`n${member}`, request, world.scheduler.nowNs);
+  }
+
+  /**
+   * Sends a member a linearizable read that belongs to no client. Returns the call's number in `world.admin`,
+   * or 0 if the member does not accept requests now.
+   */
+  abstract sendRead(via: number, key: string): number;
+
+  /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
+  run(untilNs: number, stop: (() => boolean) | null = null): void {
+    this.world.shared.run(untilNs, stop);
+  }
+
+  protected get hasNewViolations(): boolean {
+    const { violations, expected } = this.world.invariants;
+    return violations.length + expected.length > this.violationsSeen;
+  }
+
+  /** Adds new violations to the trace, with the current time. */
+  traceViolations(): void {
+    const { invariants, trace } = this.world;
+    // Treat the most recent trace event as the cause of the new violations.
+    const cause = trace.length - 1;
+    for (const violation of invariants.violations.slice(this.violations.length)) {
+      const event = this.world.shared.addEvent(
+        'violation',
+        invariantGuarantees[violation.invariant].id,
+        cause,
+      );
+      this.violations.push({ ...violation, atNs: trace.nowNs, event });
+      if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
+    }
+    for (const violation of invariants.expected.slice(this.expected.length)) {
+      const event = this.world.shared.addEvent('note', invariantGuarantees[violation.invariant].id, cause);
+      this.expected.push({ ...violation, atNs: trace.nowNs, event });
+    }
+    this.violationsSeen = invariants.violations.length + invariants.expected.length;
+  }
+
+  protected process(member: number): Machine {
+    return this.processes[member - 1] as Machine;
+  }
+
+  protected client(endpoint: number): ClientActor {
+    return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
+  }
+
+  /**
+   * Returns the keys that the history's single-key requests name, sorted. Keys that are not valid UTF-8 are
+   * left out.
+   */
+  keysUsed(): string[] {
+    return this.history.keys();
+  }
+
+  // --- the state of the members
+
+  disk(member: number): VirtualDisk {
+    return this.process(member).disk;
+  }
+
+  get members(): readonly number[] {
+    const { members } = this.world.roster;
+    const machines = this.processes.length;
+    // A client can add a member at an address that has no machine.
+    return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
+  }
+
+  get spares(): readonly number[] {
+    return this.processes
+      .filter(({ incarnation, number }) => incarnation === 0 && !this.members.includes(number))
+      .map(({ number }) => number);
+  }
+
+  isLearner(member: number): boolean {
+    return this.world.roster.learners.includes(member);
+  }
+
+  endpointOfClient(client: number): number {
+    return this.world.shared.endpointOfClient(client);
+  }
+
+  leader(): number {
+    let leader = 0;
+    let term = 0;
+    for (const { member, paused, number } of this.processes) {
+      if (member === null || paused || member.role !== 'leader' || member.term <= term) continue;
+      leader = number;
+      term = member.term;
+    }
+    return leader;
+  }
+
+  believesItLeads(member: number): boolean {
+    return this.process(member).member?.role === 'leader';
+  }
+
+  isUp(member: number): boolean {
+    const process = this.process(member);
+    return process.isUp || process.booting;
+  }
+
+  isPaused(member: number): boolean {
+    return this.process(member).paused;
+  }
+
+  commitIndex(member: number): number {
+    return member === 0 ? 0 : (this.process(member).member?.commitIndex ?? 0);
+  }
+}

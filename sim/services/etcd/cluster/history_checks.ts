@@ -1,0 +1,153 @@
+/**
+ * Checks the history that a run's clients observed. Single keys are checked for linearizability by value. If
+ * the workload used more of etcd's API, the whole store is also checked by revisions, watches and leases.
+ *
+ * A correct history is guaranteed only as long as Raft's safety holds. If disk damage voided safety during
+ * the run and a check fails, only the history before that damage is checked again.
+ */
+import { checkEtcd } from '../checkers/etcd_checks.ts';
+import type { EtcdHistory } from '../checkers/history/etcd_history.ts';
+import type { Operation } from '../../../checkers/history/operation.ts';
+import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
+import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
+import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
+import type { BaseCluster } from './base_cluster.ts';
+import { msg } from '../../../base/message.ts';
+import type { CheckResult, Violation } from '../../../trace/violation.ts';
+
+/**
+ * The step limit of the linearizability search per key. Beyond it the result is "unknown", and the run does
+ * not pass.
+ */
+const searchStepsMax = 5_000_000;
+
+interface CheckFindings {
+  readonly checks: readonly CheckResult[];
+  readonly violations: readonly Violation[];
+}
+
+export interface HistoryCheckResult extends CheckFindings {
+  readonly linearizations: LinearizabilityReport['linearizations'];
+  /**
+   * The violations found in the full history of a run in which disk damage voided Raft's safety. They are
+   * reported as expected.
+   */
+  readonly expected: readonly Violation[];
+}
+
+/**
+ * Checks the cluster's history. `safetyLostNs` is when disk damage voided Raft's safety guarantees, or -1 if
+ * it never did.
+ */
+export function checkClusterHistory(cluster: BaseCluster, safetyLostNs: number): HistoryCheckResult {
+  const registers = registersOf(cluster.history);
+  const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
+  const { linearizations } = keys;
+  const byKeys = limitToGuaranteed(keys, safetyLostNs, () =>
+    checkLinearizability(until(registers, safetyLostNs), { stepsMax: searchStepsMax }),
+  );
+  if (!isMoreThanKeys(cluster)) return { ...byKeys, linearizations };
+  const { fastestPpm: fastPpm, slowestPpm: slowPpm } = cluster.injector.clocks;
+  const history = { ...etcdHistoryOf(cluster.history), clocks: { fastPpm, slowPpm } };
+  const ofStore = limitToGuaranteed(checkWholeStore(history), safetyLostNs, () =>
+    checkWholeStore(historyUntil(history, safetyLostNs)),
+  );
+  return {
+    checks: [...byKeys.checks, ...ofStore.checks],
+    violations: [...byKeys.violations, ...ofStore.violations],
+    expected: [...byKeys.expected, ...ofStore.expected],
+    linearizations,
+  };
+}
+
+/**
+ * Whether to run the whole-store check. It is skipped if the workload used only single-key operations, which
+ * are already checked per key. It is also skipped with imported data, because the store's initial state is
+ * then unknown.
+ */
+function isMoreThanKeys({ history, world }: BaseCluster): boolean {
+  return history.isMoreThanKeys && world.options.imported === undefined;
+}
+
+function limitToGuaranteed(
+  whole: CheckFindings,
+  safetyLostNs: number,
+  checkPrefix: () => CheckFindings,
+): CheckFindings & { readonly expected: readonly Violation[] } {
+  if (safetyLostNs < 0 || whole.violations.length === 0) return { ...whole, expected: [] };
+  const before = checkPrefix();
+  const checks = before.checks.map((check): CheckResult => {
+    const broken = whole.checks.some(({ id, status }) => id === check.id && status === 'violated');
+    if (check.status !== 'passed' || !broken) return check;
+    return {
+      ...check,
+      status: 'not guaranteed',
+      detail: msg('check/held-while-guaranteed', 'held for as long as it was guaranteed: {detail}', {
+        detail: check.detail ?? '',
+      }),
+    };
+  });
+  return { checks, violations: before.violations, expected: whole.violations };
+}
+
+// --- Checking the whole store
+
+/**
+ * The step budget of the whole-store check. One step is one attempt to assign a write to a revision that no
+ * response claims. A thousand steps take about 50 ms.
+ */
+const storeStepsMax = 60_000;
+/**
+ * If the store check runs out of steps, it is retried on the first half of the history, up to this many
+ * times.
+ */
+const halvingsMax = 6;
+
+/**
+ * Checks the whole store. If hundreds of operations have unknown outcomes, the check may exceed its step
+ * budget. Only the first half of the history is then checked, then the first quarter, and so on. This causes
+ * no false positives, because every prefix of a valid history is valid.
+ */
+function checkWholeStore(history: EtcdHistory): CheckFindings {
+  let endNs = Math.max(0, ...history.operations.slice(-1).map(({ callNs }) => callNs));
+  let result = checkEtcd(history, { stepsMax: storeStepsMax });
+  let isPartial = false;
+  for (let halvings = 0; result.store === 'unknown' && halvings < halvingsMax; halvings++) {
+    endNs = Math.floor(endNs / 2);
+    isPartial = true;
+    result = checkEtcd(historyUntil(history, endNs), { stepsMax: storeStepsMax });
+  }
+  if (!isPartial) return result;
+  const checks = result.checks.map((check) => ({
+    ...check,
+    detail: msg('check/partial-history', '{detail}; checked only up to {endNs}', {
+      detail: check.detail ?? '',
+      endNs,
+    }),
+  }));
+  return { checks, violations: result.violations };
+}
+
+// --- Truncating a history at a given time (calls that return after it get an unknown outcome)
+
+function historyUntil({ operations, watches, auth = [], ...more }: EtcdHistory, ns: number): EtcdHistory {
+  return {
+    ...more,
+    auth: until(auth, ns),
+    operations: until(operations, ns),
+    watches: watches
+      .filter(({ callNs }) => callNs < ns)
+      .map((watch) => ({ ...watch, responses: watch.responses.filter((each) => each.ns < ns) })),
+  };
+}
+
+function until<Input, Output>(
+  history: readonly Operation<Input, Output>[],
+  ns: number,
+): Operation<Input, Output>[] {
+  const begun = history.filter(({ callNs }) => callNs < ns);
+  return begun.map((operation) => {
+    if (operation.returnNs === null || operation.returnNs < ns) return operation;
+    return { ...operation, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } };
+  });
+}

@@ -1,0 +1,139 @@
+/** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
+import { toText } from '../../../../core/base/bytes.ts';
+import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
+import type { ClientPool } from '../../../run/workload/clients.ts';
+import { finalKey } from '../../../run/workload/partial_workload.ts';
+import type { ServiceInstance } from '../../../run/scenario/service.ts';
+import type { RunSummary } from '../../../trace/run_info.ts';
+import type { BaseCluster } from './base_cluster.ts';
+import { registersOf } from '../clients/call_history.ts';
+import { withPrefix } from '../clients/client_actor.ts';
+import { explainViolation } from '../explain/explanation.ts';
+import { checkClusterHistory } from './history_checks.ts';
+import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
+import { Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
+import { reportProperties } from './report.ts';
+import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
+import { startTriggeredFaults } from './triggered_faults.ts';
+import { clientPrefix, recordOf } from '../state/world.ts';
+
+/** The cluster's state, which a scenario's properties read as `services.etcd`. */
+export interface EtcdState {
+  /** Counts of what has happened, for coverage goals. */
+  readonly facts: RunFacts;
+  /**
+   * The number of the leader with the highest term among the members that are running and not paused, or 0 if
+   * there is none.
+   */
+  readonly leader: number;
+  /**
+   * Returns the keys with this prefix and their values, read from the running member with the highest applied
+   * index.
+   */
+  readonly keys: (prefix?: string) => Record<string, string>;
+}
+
+/** An etcd cluster in one run. */
+export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
+
+/** How an implementation of etcd is inspected. */
+export interface ClusterInspector extends RecoveryChecks {
+  /** Returns all keys of the running member that is furthest ahead. */
+  readKeys(): readonly KeyValue[];
+}
+
+/** Returns the hooks that both implementations of etcd have. */
+export function createInstance(
+  cluster: BaseCluster,
+  triggeredFaults: boolean,
+  inspector: ClusterInspector,
+): EtcdInstance {
+  const { world, copies } = cluster;
+  const { knobs = {}, imported } = world.options;
+  const records = imported?.map(recordOf);
+  const recovery = new Recovery(cluster, inspector);
+  return {
+    ...faultHooksOf(cluster),
+    state: stateOf(cluster, inspector),
+    clients: clientsOf(cluster, recovery, records === undefined ? '' : clientPrefix(records)),
+    recordedOptions: {
+      ...(Object.keys(knobs).length > 0 && { knobs }),
+      ...(records && { imported: records }),
+    },
+    startFaults(createNemesis) {
+      if (!triggeredFaults) return;
+      // This label seeds a random stream, so it must not change.
+      startTriggeredFaults(createNemesis('strikes'), (script, delayNs) =>
+        world.shared.startNemesis(script, delayNs),
+      );
+    },
+    beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
+    heal: () => recovery.heal(),
+    finalReads: () => recovery.finalReads(),
+    checkHistory: () => checkClusterHistory(cluster, copies.safetyLostNs),
+    report: () => reportProperties(cluster, recovery.result),
+    explain: (violation) =>
+      explainViolation(
+        world.shared,
+        cluster.processes.map(({ number }) => number),
+        cluster.clients.length > 0,
+        violation,
+      ),
+    damage: () => copies.damageReport(),
+    summarize: (summary) => summarize(cluster, summary),
+  };
+}
+
+function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): ClientPool<WorkloadClient> {
+  return {
+    start(workload, phase) {
+      if (phase === 'finalReads') waitForPendingCalls(cluster);
+      for (const client of cluster.clients) {
+        // Requests of the setup do not count.
+        client.hasRequested = false;
+        const { workloadClient, number } = client;
+        client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
+      }
+    },
+    finish: (windDownMs) => recovery.windDown(windDownMs),
+    hasRequested: () => recovery.hasRequested,
+    unscriptedOperations: cluster.history.unscripted,
+    history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),
+  };
+}
+
+function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {
+  return {
+    get facts() {
+      return cluster.world.facts.facts();
+    },
+    get leader() {
+      return cluster.leader();
+    },
+    keys(prefix = '') {
+      const pairs = inspector.readKeys().map(({ key, value }) => [toText(key), toText(value)] as const);
+      return Object.fromEntries(pairs.filter(([key]) => key.startsWith(prefix)));
+    },
+  };
+}
+
+function summarize({ world: { facts }, processes }: BaseCluster, summary: RunSummary): RunSummary {
+  const { operations, messages } = summary;
+  const firedFailpoints = processes.flatMap(({ failpoints }) => failpoints.fired);
+  return {
+    ...summary,
+    operations: {
+      ok: operations.ok + facts.operations.ok,
+      fail: operations.fail + facts.operations.fail,
+      unknown: operations.unknown + facts.operations.unknown,
+    },
+    messages: {
+      sent: messages.sent + facts.sentMessages,
+      delivered: messages.delivered + facts.deliveredMessages,
+      dropped: messages.dropped + facts.lostMessages,
+    },
+    elections: summary.elections + facts.elections,
+    revision: Math.max(...processes.map(({ appliedRevision }) => appliedRevision)),
+    ...(firedFailpoints.length > 0 && { firedFailpoints }),
+  };
+}

@@ -1,0 +1,121 @@
+/** The methods that etcd adds to the nemesis, and the hooks that connect a cluster to the fault injector. */
+import * as z from 'zod';
+import { type BugId, isBugId } from '../../../../core/bugs.ts';
+import { failpointSites } from '../../../../core/server/config.ts';
+import { type Script, until } from '../../../world/script.ts';
+import { verbsOf } from '../../../faults/fault.ts';
+import { checkArguments, type MachineList, type MachineRef } from '../../../faults/fields.ts';
+import type { Nemesis } from '../../../faults/nemesis.ts';
+import type { ClusterRequest } from '../faults/context.ts';
+import { type EtcdFaultMethods, etcdFaults } from '../faults/index.ts';
+import type { FaultHooks } from '../../../run/machines/fault_injector.ts';
+import type { BaseCluster } from './base_cluster.ts';
+import { machineAt } from '../state/machine.ts';
+import { memberBoundaryKinds } from '../state/world.ts';
+
+/**
+ * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
+ */
+export interface EtcdVerbs extends EtcdFaultMethods {
+  /** Returns a member's commit index. Returns 0 if the member is down, or if `member` is 0 (no member). */
+  commitIndex(member: MachineRef): number;
+  /** Returns the injected bugs that the member will have from its next start on. */
+  bugsOf(member: MachineRef): readonly BugId[];
+  /** Gives the member exactly these bugs from its next start on, which models a cluster of mixed versions. */
+  version(member: MachineRef, bugs: readonly BugId[]): void;
+  /**
+   * Arms a random quarter of each member's failpoints (default: all members). Each armed failpoint has a 1 in
+   * 4 chance of firing each time that it is reached, as in FoundationDB's buggify. Returns how many were
+   * armed.
+   */
+  armFailpoints(members?: MachineList): number;
+  /** Disarms the failpoints that have not fired (default: of all members). */
+  disarmFailpoints(members?: MachineList): void;
+  /**
+   * Sends an administrative request to `via` (default: a random member) and waits. Returns `ok`, the error's
+   * text, or `no response`.
+   */
+  admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
+  /** Like `admin`, but does not wait. Returns false if `via` does not accept requests now. */
+  sendAdmin(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
+  /**
+   * Adds a spare machine to the cluster as a member and, if the change took effect, starts it. Returns `ok`,
+   * the error's text, or `no response`.
+   */
+  addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
+}
+
+/** How long `admin` waits for the response. */
+const adminTimeoutMs = 8000;
+
+const faultVerbs = verbsOf(etcdFaults) satisfies EtcdFaultMethods;
+const aSite = z.enum(failpointSites);
+const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
+
+/** Connects a cluster to the fault injector. */
+export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdVerbs> {
+  return {
+    faultContext: cluster.faultContext,
+    diskPolicy: cluster.copies,
+    groupView: cluster,
+    hasTypedMessages: true,
+    boundaryKinds: memberBoundaryKinds,
+    verbs: (nemesis) => createVerbs(cluster, nemesis),
+  };
+}
+
+function createVerbs(cluster: BaseCluster, nemesis: Nemesis): EtcdVerbs {
+  const { random } = nemesis;
+  const processOf = (member: MachineRef) =>
+    machineAt(cluster.world, cluster.processes, nemesis.machine(member));
+  const verbs: EtcdVerbs = {
+    ...faultVerbs,
+    // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
+    // loads it without the server that defines them.
+    failpoint(member, site, skip, mode) {
+      checkArguments('failpoint', { site }, { site: aSite });
+      return faultVerbs.failpoint.call(nemesis, member, site, skip, mode);
+    },
+    commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
+    bugsOf: (member) => processOf(member).plannedBugs,
+    version(member, bugs) {
+      checkArguments('version', { bugs }, { bugs: bugList });
+      const before = verbs.bugsOf(member);
+      for (const bug of before)
+        if (!bugs.includes(bug)) nemesis.inject({ kind: 'switchBug', member, bug, on: false });
+      for (const bug of bugs)
+        if (!before.includes(bug)) nemesis.inject({ kind: 'switchBug', member, bug, on: true });
+    },
+    armFailpoints(members = cluster.members) {
+      let armed = 0;
+      for (const member of nemesis.machines(members)) {
+        for (const site of failpointSites) {
+          if (!random.chance(1, 4)) continue;
+          let skip = 0;
+          while (!random.chance(1, 4)) skip++;
+          nemesis.inject({ kind: 'failpoint', member, site, skip });
+          armed++;
+        }
+      }
+      return armed;
+    },
+    disarmFailpoints(members = cluster.members) {
+      for (const member of nemesis.machines(members)) nemesis.inject({ kind: 'disarm', member });
+    },
+    *admin(request, member, via = random.pick(cluster.members)) {
+      const { admin } = cluster.world;
+      const call = admin.next;
+      if (!verbs.sendAdmin(request, member, via)) return 'no response';
+      yield* until(() => admin.resultOf(call) !== null, adminTimeoutMs);
+      return admin.resultOf(call) ?? 'no response';
+    },
+    sendAdmin: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
+    *addMember(member, how = 'addMember') {
+      checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
+      const result = yield* verbs.admin(how, member);
+      if (result === 'ok' || cluster.members.includes(nemesis.machine(member))) nemesis.restart(member);
+      return result;
+    },
+  };
+  return verbs;
+}

@@ -1,0 +1,493 @@
+/**
+ * Triggered faults: faults that are injected right after a member does something risky, in addition to the
+ * scenario's nemesis. A nemesis picks random times, so it rarely hits the few milliseconds in which a member
+ * is vulnerable.
+ *
+ *     trigger    n2 grants a vote in a term that it already knew
+ *     fault      it loses power within the next millisecond, and again while it recovers
+ *
+ * Each run draws from its seed which triggers it waits for, and how many occurrences it skips. The faults are
+ * recorded in the fault schedule like any others, so a replay draws nothing. A scenario whose properties hold
+ * only without extra faults must leave `triggeredFaults` off.
+ */
+import { nsPerMs } from '../../../../core/limits.ts';
+import { snapDirectory } from '../../../../core/server/boot.ts';
+import { failpointSites } from '../../../../core/server/config.ts';
+import { usualDisk } from '../../../faults/nemesis.ts';
+import { type CrashMode, defaultDiskLatency } from '../../../world/disk/faults.ts';
+import type { Script } from '../../../world/script.ts';
+import type { Nemesis } from '../../../faults/nemesis.ts';
+import type { EtcdVerbs } from './nemesis.ts';
+import type { Trigger } from '../state/world.ts';
+
+type EtcdNemesis = Nemesis & EtcdVerbs;
+
+/** A script that injects a fault on a member and then heals it. */
+type FaultScript = (nemesis: EtcdNemesis, member: number) => Script;
+
+interface TriggeredFault {
+  readonly trigger: Trigger;
+  readonly script: FaultScript;
+  /** The percentage of runs in which this fault is armed. */
+  readonly percent: number;
+  /**
+   * The fault skips a random number of occurrences of its trigger before it fires. This is the maximum of
+   * that number.
+   */
+  readonly skipMax: number;
+  /** The maximum of the random delay between the trigger and the start of the fault. */
+  readonly withinMs: number;
+  /** The smallest cluster that the fault applies to. */
+  readonly membersMin?: number;
+  /**
+   * The label of a separate random stream that decides whether this fault is armed. With a separate stream,
+   * adding an entry changes only the runs in which its fault fires. Give every new entry a label, and never
+   * rename a label.
+   */
+  readonly stream?: string;
+}
+
+const triggeredFaults: readonly TriggeredFault[] = [
+  { trigger: 'lateVote', script: powerLosses, percent: 80, skipMax: 0, withinMs: 1 },
+  { trigger: 'vote', script: powerLosses, percent: 15, skipMax: 6, withinMs: 1 },
+  { trigger: 'start', script: powerLosses, percent: 15, skipMax: 5, withinMs: 5 },
+  { trigger: 'sync', script: powerLosses, percent: 10, skipMax: 500, withinMs: 4 },
+  { trigger: 'change', script: powerLosses, percent: 40, skipMax: 9, withinMs: 20 },
+  { trigger: 'change', script: stallBeforeConfChange, percent: 60, skipMax: 9, withinMs: 0.2 },
+  { trigger: 'snapshotSaved', script: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
+  { trigger: 'snapshotSaved', script: lagThenCrashAll, percent: 15, skipMax: 3, withinMs: 1000 },
+  { trigger: 'snapshotSent', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'snapshotSent', script: briefPartition, percent: 30, skipMax: 1, withinMs: 0 },
+  { trigger: 'snapshotInstalled', script: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { trigger: 'alarm', script: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
+  { trigger: 'lead', script: pauseLeader, percent: 10, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: replayOldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
+  { trigger: 'lead', script: longTail, percent: 25, skipMax: 1, withinMs: 3000 },
+  { trigger: 'lease', script: failedTransfers, percent: 25, skipMax: 5, withinMs: 2000 },
+  { trigger: 'alarm', script: forceSnapshot, percent: 70, skipMax: 2, withinMs: 10 },
+  { trigger: 'change', script: forceSnapshot, percent: 25, skipMax: 9, withinMs: 100 },
+  { trigger: 'snapshotSaved', script: forceSnapshot, percent: 20, skipMax: 5, withinMs: 1000 },
+  { trigger: 'fragment', script: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
+  { trigger: 'watchFromPast', script: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
+  // The same fault again, at a later membership change. Few scenarios change the membership, and the fault
+  // often hits the member that is leaving, so one attempt is not enough.
+  {
+    trigger: 'change',
+    script: stallBeforeConfChange,
+    percent: 80,
+    skipMax: 25,
+    withinMs: 0.2,
+    stream: 'later change',
+  },
+  {
+    trigger: 'lead',
+    script: replaceUnwrittenEntries,
+    percent: 40,
+    membersMin: 5,
+    skipMax: 1,
+    withinMs: 3000,
+    stream: 'overtaken',
+  },
+  {
+    trigger: 'snapshotSaved',
+    script: slowBackend,
+    percent: 40,
+    skipMax: 8,
+    withinMs: 500,
+    stream: 'slow backend',
+  },
+  { trigger: 'snapshotReceived', script: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
+  {
+    trigger: 'commit',
+    script: cleanStop,
+    percent: 25,
+    skipMax: 60,
+    withinMs: 0.2,
+    stream: 'stop in a commit',
+  },
+  {
+    trigger: 'snapshotReceived',
+    script: cleanStop,
+    percent: 15,
+    skipMax: 2,
+    withinMs: 10,
+    stream: 'stop in a snapshot',
+  },
+  {
+    trigger: 'lease',
+    script: dropResponses,
+    percent: 30,
+    skipMax: 8,
+    withinMs: 0.1,
+    stream: 'answers after a lease',
+  },
+  {
+    trigger: 'sync',
+    script: dropResponses,
+    percent: 15,
+    skipMax: 500,
+    withinMs: 0.1,
+    stream: 'answers after a sync',
+  },
+  {
+    trigger: 'lead',
+    script: partitionIdleFollower,
+    percent: 10,
+    membersMin: 3,
+    skipMax: 1,
+    withinMs: 4000,
+    stream: 'idle doubter',
+  },
+];
+
+/**
+ * The percentage of runs in which failpoints are armed, and the maximum number of failpoints that are armed.
+ * All of them are on the same member.
+ */
+const failpointsPercent = 20;
+const failpointsMax = 3;
+
+/** Starts a script concurrently with the scenario's nemesis. */
+type StartScript = (script: Script, delayNs: number) => void;
+
+/** A fault that waits for its trigger. */
+interface ArmedFault {
+  readonly fault: TriggeredFault;
+  skip: number;
+}
+
+/** Draws the triggered faults of one run, and starts the script that waits for their triggers. */
+export function startTriggeredFaults(nemesis: EtcdNemesis, start: StartScript): void {
+  const armed = triggeredFaults
+    .map((fault) => ({
+      fault,
+      random: fault.stream === undefined ? nemesis.random : nemesis.random.fork(fault.stream),
+    }))
+    .filter(
+      ({ fault: { percent, membersMin = 1 }, random }) =>
+        nemesis.members.length >= membersMin && random.chance(percent, 100),
+    )
+    .map(({ fault, random }) => ({ fault, skip: random.between(0, fault.skipMax) }));
+  if (nemesis.random.chance(failpointsPercent, 100)) {
+    const fault = {
+      trigger: 'failpoint',
+      script: restartSoon,
+      percent: 100,
+      skipMax: 0,
+      withinMs: 0,
+    } as const;
+    for (let i = 0; i < failpointsMax; i++) armed.push({ fault, skip: 0 });
+    start(armFailpoints(nemesis), 1);
+  }
+  start(awaitTriggers(nemesis, armed, start), 0);
+}
+
+function* awaitTriggers(nemesis: EtcdNemesis, armed: ArmedFault[], start: StartScript): Script {
+  const machines = [...nemesis.members, ...nemesis.spares];
+  while (armed.length > 0) {
+    let due = -1;
+    const boundary = yield* nemesis.untilBoundary({
+      machine: machines,
+      where({ kind }) {
+        due = armed.findIndex((one) => one.fault.trigger === kind && one.skip-- === 0);
+        return due >= 0;
+      },
+    });
+    if (boundary === null) return;
+    for (const { fault } of armed.splice(due, 1))
+      start(fault.script(nemesis, boundary.machine), 1 + nemesis.random.below(fault.withinMs * nsPerMs + 1));
+  }
+}
+
+function* armFailpoints(nemesis: EtcdNemesis): Script {
+  yield* nemesis.sleepBetween(1, 8000);
+  const [member = 1] = nemesis.some(1);
+  for (let i = nemesis.random.between(1, failpointsMax); i > 0; i--)
+    nemesis.failpoint(member, nemesis.random.pick(failpointSites), nemesis.random.below(40));
+}
+
+const crashModes: readonly CrashMode[] = ['drop', 'drop', 'tear', 'keep', 'random'];
+
+function* restartSoon(nemesis: EtcdNemesis, member: number): Script {
+  yield* nemesis.sleepBetween(1, 500);
+  if (nemesis.members.includes(member)) nemesis.restart(member);
+}
+
+/**
+ * Crashes and restarts the member. With probability 1/2, does so again during or soon after its recovery, and
+ * so on.
+ */
+function* powerLosses(nemesis: EtcdNemesis, member: number): Script {
+  do {
+    if (!nemesis.isUp(member)) return;
+    nemesis.crash(member, nemesis.random.pick(crashModes));
+    yield* restartSoon(nemesis, member);
+    yield* nemesis.sleepBetween(20, 60);
+  } while (nemesis.random.chance(1, 2));
+}
+
+/**
+ * Stalls a follower's disk so that it cannot apply a committed membership change, then isolates it until its
+ * election timeout fires.
+ */
+function* stallBeforeConfChange(nemesis: EtcdNemesis, member: number): Script {
+  const [follower = member] = nemesis.leader() === member ? nemesis.some(1, nemesis.followers()) : [member];
+  const before = nemesis.commitIndex(nemesis.leader());
+  if (!nemesis.stallDisk(follower)) return;
+  yield* nemesis.until(() => nemesis.commitIndex(follower) > before, 500);
+  yield* nemesis.sleepBetween(50, 200);
+  isolate(nemesis, follower);
+  // Wait longer than any election timeout.
+  yield* nemesis.sleepBetween(2100, 3000);
+  reconnect(nemesis, follower);
+  nemesis.releaseDisk(follower);
+}
+
+/** Partitions the member from the other members only. Clients and other services still reach it. */
+function isolate(nemesis: EtcdNemesis, member: number): void {
+  nemesis.partition([member], nemesis.peers(member));
+}
+
+function reconnect(nemesis: EtcdNemesis, member: number): void {
+  const others = nemesis.peers(member);
+  nemesis.release([member], others);
+  nemesis.release(others, [member]);
+}
+
+/**
+ * Isolates a member until it needs a snapshot, then crashes all members. The lagging member restarts first,
+ * so that it is needed for the first quorum.
+ */
+function* lagThenCrashAll(nemesis: EtcdNemesis, member: number): Script {
+  const [late] = nemesis.some(1, nemesis.peers(member));
+  if (late === undefined) return;
+  const others = nemesis.peers(late);
+  isolate(nemesis, late);
+  yield* nemesis.sleepBetween(1000, 4000);
+  const all = nemesis.members.filter((each) => nemesis.isUp(each));
+  for (const each of all) nemesis.crash(each, nemesis.random.pick(crashModes));
+  reconnect(nemesis, late);
+  for (const each of [late, ...nemesis.random.shuffle(others)]) {
+    if (all.includes(each)) nemesis.restart(each);
+    yield* nemesis.sleepBetween(0, all.indexOf(each) === all.length - 2 ? 3000 : 20);
+  }
+}
+
+/**
+ * Pauses and isolates the leader until another member is elected. The old leader then resumes while still
+ * isolated, so that clients reach it before it learns that it was deposed.
+ */
+function* pauseLeader(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.isUp(member) || nemesis.isPaused(member)) return;
+  nemesis.pause(member);
+  isolate(nemesis, member);
+  yield* nemesis.until(() => ![0, member].includes(nemesis.leader()), 4000);
+  yield* nemesis.sleepBetween(0, 4000);
+  nemesis.resume(member);
+  yield* nemesis.sleepBetween(100, 2000);
+  reconnect(nemesis, member);
+}
+
+/**
+ * Isolates a leader so that its log gains entries that are not replicated. After healing the partition,
+ * repeatedly replays recent appends and their responses.
+ */
+function* replayOldMessages(nemesis: EtcdNemesis, member: number): Script {
+  isolate(nemesis, member);
+  yield* nemesis.sleepBetween(500, 3000);
+  reconnect(nemesis, member);
+  for (let i = 0; i < 8; i++) {
+    yield* nemesis.sleepBetween(1, i < 4 ? 4 : 1000);
+    for (const type of ['MsgApp', 'MsgAppResp', 'MsgHeartbeatResp'] as const)
+      nemesis.repeat(nemesis.members, nemesis.members, type, nemesis.random.between(1, 8));
+  }
+}
+
+/**
+ * Isolates a leader and floods it with proposals, so that its unreplicated log tail is longer than the next
+ * leader's log. Comparing log indexes alone then cannot detect the conflict.
+ */
+function* longTail(nemesis: EtcdNemesis, member: number): Script {
+  if (nemesis.leader() !== member) return;
+  isolate(nemesis, member);
+  const count = nemesis.random.pick([10, 100, 400, 400]);
+  nemesis.flood(member, count);
+  if (count <= 100) return yield* twoTails(nemesis, member, count === 10);
+  const next = yield* nemesis.untilLeader(4000, member);
+  if (next !== 0) nemesis.flood(next, count / 2);
+  yield* nemesis.sleepBetween(0, 1000);
+  reconnect(nemesis, member);
+  if (nemesis.random.chance(1, 2)) return;
+  yield* nemesis.sleepBetween(1, 300);
+  yield* powerLosses(nemesis, member);
+}
+
+/**
+ * Continues `longTail`, in which the old leader `member` was isolated with an unreplicated log tail. It gives
+ * the next leader new entries and crashes it, so that the old leader campaigns again.
+ *
+ * If `isAlone` is true, the second leader's entries are not replicated either. The old leader can then win,
+ * and later meets a log with entries of a newer term (Raft paper, figures 7 and 8). If `isAlone` is false,
+ * the old leader must lose the election, although its log is longer.
+ */
+function* twoTails(nemesis: EtcdNemesis, member: number, isAlone: boolean): Script {
+  const others = nemesis.peers(member);
+  if (isAlone && others.length > 1) nemesis.partitionOneWay(others, others, ['MsgApp']);
+  const next = yield* nemesis.untilLeader(4000, member);
+  if (next !== 0) {
+    nemesis.flood(next, 20);
+    // Let the old leader learn the new term from a heartbeat, but block appends so that it keeps its
+    // unreplicated entries.
+    reconnect(nemesis, member);
+    nemesis.partitionOneWay(others, [member], ['MsgApp']);
+    yield* nemesis.sleepBetween(110, 200);
+    nemesis.crash(next, 'keep');
+  }
+  nemesis.release(nemesis.members, nemesis.members);
+  yield* nemesis.sleepBetween(1000, 3000);
+  if (nemesis.members.includes(next)) nemesis.restart(next);
+}
+
+/**
+ * Makes a new leader overwrite entries that a follower has received but not yet written. It stalls the
+ * follower's disk while the follower receives committed entries, followed by entries that no other follower
+ * has. The cluster must be large enough to have a quorum without the follower and the old leader.
+ */
+function* replaceUnwrittenEntries(nemesis: EtcdNemesis, member: number): Script {
+  const [slow] = nemesis.some(1, nemesis.followers());
+  if (nemesis.leader() !== member || slow === undefined) return;
+  // Usually partition the follower first, so that its disk goes idle and then receives the committed and
+  // uncommitted entries in one write. Without the partition, the entries queue behind an earlier write.
+  if (nemesis.random.chance(3, 4)) nemesis.partitionOneWay([member], [slow]);
+  yield* nemesis.sleep(20);
+  if (!nemesis.stallDisk(slow)) return nemesis.release([member], [slow]);
+  nemesis.flood(member, 3);
+  yield* nemesis.sleep(20);
+  nemesis.partitionOneWay([member], nemesis.peers(member, slow));
+  nemesis.flood(member, 3);
+  yield* nemesis.sleep(20);
+  nemesis.release([member], [slow]);
+  yield* nemesis.sleep(250);
+  isolate(nemesis, member);
+  yield* nemesis.untilLeader(4000, member);
+  yield* nemesis.sleepBetween(20, 200);
+  nemesis.releaseDisk(slow);
+  reconnect(nemesis, member);
+}
+
+/**
+ * Makes the leader transfer leadership to an isolated member. Until the transfer times out, the leader drops
+ * all proposals, including its own.
+ */
+function* failedTransfers(nemesis: EtcdNemesis): Script {
+  const [leader, [transferee]] = [nemesis.leader(), nemesis.some(1, nemesis.followers())];
+  if (transferee === undefined || leader === 0) return;
+  isolate(nemesis, transferee);
+  for (let left = nemesis.random.between(1, 3); left > 0; left--) {
+    nemesis.sendAdmin('moveLeader', transferee, leader);
+    yield* nemesis.sleepBetween(1000, 1100);
+  }
+  reconnect(nemesis, transferee);
+}
+
+/**
+ * Isolates a running member while the leader appends so many entries that the member can only catch up from a
+ * snapshot.
+ */
+function* forceSnapshot(nemesis: EtcdNemesis, member: number, ...also: readonly number[]): Script {
+  for (const each of [member, ...also]) isolate(nemesis, each);
+  yield* nemesis.sleepBetween(500, 3000);
+  const leader = yield* nemesis.untilLeader(4000, member);
+  if (leader !== 0) nemesis.flood(leader, 250);
+  yield* nemesis.sleepBetween(200, 500);
+  for (const each of [member, ...also]) reconnect(nemesis, each);
+}
+
+/**
+ * Makes a backend sync take seconds while the WAL stays fast (etcd: --wal-dir on a separate disk). Snapshots,
+ * compactions and commits queue behind that sync. Then the member loses power or receives the leader's
+ * snapshot. With five or more members, a second member needs a snapshot at the same time.
+ */
+function* slowBackend(nemesis: EtcdNemesis, member: number): Script {
+  const { syncMinNs, syncMeanNs } = nemesis.disk(member).latency;
+  // Skip this fault if the scenario's nemesis has already changed the disk's latency.
+  if (syncMinNs !== defaultDiskLatency.syncMinNs || syncMeanNs !== defaultDiskLatency.syncMeanNs) return;
+  nemesis.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
+  const leader = nemesis.leader();
+  if (leader !== 0) nemesis.flood(leader, 250);
+  yield* nemesis.sleep(300);
+  nemesis.slowDisk(member, usualDisk);
+  const also = nemesis.members.length < 5 ? [] : nemesis.some(1, nemesis.peers(member, leader));
+  if (nemesis.random.chance(3, 4)) return yield* forceSnapshot(nemesis, member, ...also);
+  yield* nemesis.sleepBetween(0, 4000);
+  yield* powerLosses(nemesis, member);
+}
+
+/**
+ * Stalls the member's disk, transfers leadership between two other members to start a new term, and releases
+ * the disk shortly after.
+ */
+function* newTerm(nemesis: EtcdNemesis, member: number): Script {
+  const leader = nemesis.leader();
+  const [transferee] = nemesis.some(1, nemesis.peers(member, leader));
+  if (leader === 0 || transferee === undefined || !nemesis.stallDisk(member)) return;
+  nemesis.sendAdmin('moveLeader', transferee, leader);
+  yield* nemesis.sleepBetween(20, 500);
+  nemesis.releaseDisk(member);
+}
+
+/** Sends the member SIGTERM in the middle of its work, and restarts it once it has stopped. */
+function* cleanStop(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.stop(member)) return;
+  yield* nemesis.untilDown(member, 10_000);
+  yield* restartSoon(nemesis, member);
+}
+
+/**
+ * Drops the member's responses to clients for a while, although it still executes their requests. Responses
+ * that were just sent still arrive.
+ */
+function* dropResponses(nemesis: EtcdNemesis, member: number): Script {
+  const clients = nemesis.clientEndpoints;
+  if (clients.length === 0) return;
+  yield* nemesis.sleep(2);
+  nemesis.partitionOneWay([member], clients);
+  yield* nemesis.sleepBetween(20, 500);
+  nemesis.release([member], clients);
+}
+
+/**
+ * Partitions a follower from its leader while no client can write. The follower's log stays up to date, so it
+ * loses its election only because the other members refuse to vote while they hear from a leader.
+ */
+function* partitionIdleFollower(nemesis: EtcdNemesis, member: number): Script {
+  const [clients, { members }, [follower]] = [
+    nemesis.clientEndpoints,
+    nemesis,
+    nemesis.some(1, nemesis.followers()),
+  ];
+  if (nemesis.leader() !== member || follower === undefined || clients.length === 0) return;
+  nemesis.partitionOneWay(clients, members);
+  yield* nemesis.sleep(50);
+  nemesis.partitionOneWay([member], [follower]);
+  // Wait longer than any election timeout.
+  yield* nemesis.sleep(2100);
+  nemesis.release([member], [follower]);
+  nemesis.release(clients, members);
+}
+
+/**
+ * Crashes the member and closes its streams, so that watches resume elsewhere in the middle of a response.
+ */
+function* brokenStreams(nemesis: EtcdNemesis, member: number): Script {
+  if (!nemesis.isUp(member)) return;
+  nemesis.crash(member, 'keep', true);
+  yield* restartSoon(nemesis, member);
+}
+
+/** Isolates the member briefly, so that the messages it just sent are lost but no timeout fires. */
+function* briefPartition(nemesis: EtcdNemesis, member: number): Script {
+  isolate(nemesis, member);
+  yield* nemesis.sleepBetween(5, 100);
+  reconnect(nemesis, member);
+}

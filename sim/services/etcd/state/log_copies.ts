@@ -1,0 +1,281 @@
+/** Tracks disk damage to the members' copies of the log, and limits it to what Raft tolerates. */
+import type { DiskPolicy, ReplicaDamage } from '../../../faults/fault.ts';
+import { Kind } from '../../../trace/kinds.ts';
+import type { DamagedMember, DiskDamage } from '../../../trace/run_info.ts';
+import { Atlas, type AtlasMode, type DamageKind, isFaultless, isUnder } from '../../../world/disk/faults.ts';
+import type { InvariantViolation } from '../invariants/invariants.ts';
+import type { EtcdMachine } from './machine.ts';
+import { Ev, type World } from './world.ts';
+
+const logFolder = 'member/wal';
+
+/**
+ * The kinds of disk fault that leave a member's copy of the log intact once they end. A disk swap ends when
+ * the disks are swapped back.
+ */
+const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full', 'stall', 'swap'];
+/**
+ * The kinds of disk fault after which a member's copy of the log may be intact. This includes write errors,
+ * although a failed write can leave a hole in the log that makes the rest unreadable.
+ */
+const maybeTransientFaults: readonly DamageKind[] = [...transientFaults, 'writeError'];
+
+/** The period from the first disk fault on a member until its copy of the log is intact again. */
+interface DamageEpisode {
+  /** How many faults had taken effect on the disk (`faultsHit`) before this period began. */
+  readonly hitsBefore: number;
+  /**
+   * The member's incarnation and the cluster's progress when the last disk fault ended. Null while a fault is
+   * active.
+   */
+  end: {
+    readonly incarnation: number;
+    /** The cluster's highest commit index at that time. */
+    readonly commitIndex: number;
+  } | null;
+}
+
+/**
+ * Tracks the members' copies of the Raft log: which machine holds which member's files, which copies are
+ * damaged, and when they recover. It reports this to the fault atlas (`Atlas`), which decides how much more
+ * disk damage is allowed.
+ *
+ * A copy is intact again when all of these hold:
+ *
+ * - Its faults were transient and have ended.
+ * - If a fault took effect, the member has restarted since, and so has read its log.
+ * - The member has applied everything that was committed when the faults ended.
+ *
+ * A copy never recovers if it has permanent damage, or if it may have lost acknowledged entries.
+ */
+export class LogCopies implements DiskPolicy {
+  readonly mediaFolder = logFolder;
+  readonly atlas: Atlas;
+  /** The time at which disk damage voided Raft's safety guarantees, or -1 if it has not. */
+  safetyLostNs = -1;
+  /**
+   * Whether the fault atlas was ever in unrestricted mode, which allows more disk damage than Raft tolerates.
+   */
+  private everUnrestricted = false;
+  private readonly world: World;
+  private readonly processes: readonly EtcdMachine[];
+  /**
+   * By member number: the member whose files are on that member's disk, or 0 after a wipe. The two numbers
+   * differ after a disk swap.
+   */
+  private readonly owners: number[];
+  private readonly episodes = new Map<number, DamageEpisode>();
+  /** By member: the incarnation whose start is waiting for a stalled disk. */
+  private readonly waitingStarts = new Map<number, number>();
+
+  constructor(world: World, processes: readonly EtcdMachine[]) {
+    this.world = world;
+    this.processes = processes;
+    this.owners = [0, ...processes.map(({ number }) => number)];
+    this.atlas = new Atlas(world.roster.voters, 'recoverable');
+    world.roster.onChange = (voters) => this.atlas.setVoters(voters);
+  }
+
+  private process(member: number): EtcdMachine {
+    const process = this.processes[member - 1];
+    if (process === undefined)
+      throw new RangeError(`disk fault on member ${member}: there is no such member`);
+    return process;
+  }
+
+  private hasOwnDisk(member: number): boolean {
+    return this.owners[member] === member;
+  }
+
+  // --- Recording disk damage and recovery
+
+  /**
+   * Whether the file's content is protected by checksums. WAL records and snapshots are, but bbolt's pages
+   * are not.
+   */
+  hasChecksums(path: string): boolean {
+    return path === logFolder || isUnder(path, logFolder) || path.endsWith('.snap');
+  }
+
+  /**
+   * Asks the fault atlas to allow this disk damage, and records the damage if it does. Members that have
+   * recovered are marked as repaired first. If this returns true, the caller must inject the fault.
+   */
+  damage({ kinds, members }: ReplicaDamage): boolean {
+    this.noticeRepairs();
+    if (!this.atlas.damage(kinds, members)) return false;
+    for (const member of members) {
+      if (this.atlas.harmAt(member) === null || this.episodes.has(member)) continue;
+      this.episodes.set(member, { hitsBefore: this.process(member).disk.faultsHit, end: null });
+    }
+    if (this.atlas.safetyLost && this.safetyLostNs < 0) this.safetyLostNs = this.world.scheduler.nowNs;
+    return true;
+  }
+
+  setMode(mode: AtlasMode): void {
+    this.atlas.mode = mode;
+    if (mode === 'unrestricted') this.everUnrestricted = true;
+  }
+
+  /**
+   * Called after the faults on a member's disk have changed. Records whether, and when, its last fault ended.
+   */
+  changed(member: number): void {
+    const episode = this.episodes.get(member);
+    if (episode === undefined) return;
+    const { disk, incarnation } = this.process(member);
+    const off = isFaultless(disk.faults) && !disk.stalled && this.hasOwnDisk(member);
+    const commitIndex = Math.max(...this.processes.map((process) => process.member?.commitIndex ?? 0));
+    episode.end = off ? { incarnation, commitIndex } : null;
+  }
+
+  /** Marks recovered members as repaired in the atlas, which allows new damage. */
+  private noticeRepairs(): void {
+    for (const { member, harm } of this.atlas.damaged()) {
+      const episode = this.episodes.get(member);
+      if (harm !== 'stops' || episode === undefined || !this.isIntact(member, episode)) continue;
+      this.episodes.delete(member);
+      this.atlas.repaired(member);
+    }
+  }
+
+  private isIntact(member: number, { hitsBefore, end }: DamageEpisode): boolean {
+    const { member: running, disk, incarnation } = this.process(member);
+    if (end === null || running === null || !running.ready) return false;
+    if (!this.atlas.faultsOf(member).every((kind) => maybeTransientFaults.includes(kind))) return false;
+    const startedSince = incarnation > end.incarnation;
+    return (startedSince || disk.faultsHit === hitsBefore) && running.appliedIndex >= end.commitIndex;
+  }
+
+  // --- Swapped and wiped disks
+
+  swapped(one: number, two: number): void {
+    const owner = this.owners[one] as number;
+    this.owners[one] = this.owners[two] as number;
+    this.owners[two] = owner;
+    for (const member of [one, two]) this.changed(member);
+  }
+
+  areSwapped(one: number, two: number): boolean {
+    return this.owners[one] === two && this.owners[two] === one;
+  }
+
+  /** Returns the pairs of members that have each other's disks. */
+  swappedPairs(): (readonly [number, number])[] {
+    return this.processes.flatMap(({ number: one }) => {
+      const two = this.owners[one] as number;
+      return two > one && this.areSwapped(one, two) ? [[one, two] as const] : [];
+    });
+  }
+
+  wiped(member: number): void {
+    this.owners[member] = 0;
+  }
+
+  /** Whether the member's disk was replaced and has no log, so that the member would start from scratch. */
+  isWiped(member: number): boolean {
+    const { disk } = this.process(member);
+    return !this.hasOwnDisk(member) && !disk.list(logFolder).some((name) => name.endsWith('.wal'));
+  }
+
+  // --- Postponing a member's start while its disk is stalled
+
+  /** If the member's disk is stalled, postpones this start until the stall ends and returns true. */
+  postponesStart(member: number, incarnation: number): boolean {
+    const process = this.process(member);
+    if (!process.disk.stalled || process.incarnation !== incarnation) return false;
+    this.waitingStarts.set(member, incarnation);
+    const { trace } = this.world;
+    trace.add(Kind.diskFault, member, -1, trace.string('start waits'), trace.string(''), 0, 0);
+    return true;
+  }
+
+  released(member: number): void {
+    const incarnation = this.waitingStarts.get(member);
+    if (incarnation === undefined) return;
+    this.waitingStarts.delete(member);
+    const { scheduler } = this.world;
+    scheduler.schedule(scheduler.nowNs, Ev.boot, member, 0, incarnation, null);
+  }
+
+  // --- Telling the checkers which violations disk damage excuses
+
+  /** Returns the members that are down with permanent damage. They are not expected to recover. */
+  lostMembers(): readonly number[] {
+    return this.processes.map(({ number }) => number).filter((member) => this.isLost(member));
+  }
+
+  /**
+   * Whether the member is down, and a disk fault that may cause permanent damage has taken effect on its
+   * disk.
+   */
+  private isLost(member: number): boolean {
+    const { isUp, booting } = this.process(member);
+    if (isUp || booting || !this.wasHit(member)) return false;
+    return (
+      !this.hasOwnDisk(member) || this.atlas.faultsOf(member).some((kind) => !transientFaults.includes(kind))
+    );
+  }
+
+  /**
+   * Whether a disk fault has actually affected an operation since the member's current `DamageEpisode` began.
+   */
+  private wasHit(member: number): boolean {
+    return this.process(member).disk.faultsHit > (this.episodes.get(member)?.hitsBefore ?? Infinity);
+  }
+
+  /** Whether a disk fault has taken effect on the member's disk, and the member has not recovered from it. */
+  isDamaged(member: number): boolean {
+    return this.atlas.harmAt(member) !== null && (this.wasHit(member) || !this.hasOwnDisk(member));
+  }
+
+  /** Whether the member may have lost acknowledged entries without being able to detect it. */
+  private hasForgotten(member: number): boolean {
+    return this.atlas.harmAt(member) === 'forgets' && this.wasHit(member);
+  }
+
+  /**
+   * Whether disk damage makes a violation expected:
+   *
+   * - Once disk damage has voided Raft's safety guarantees, every violation is expected.
+   * - A member that may have lost acknowledged entries can violate its own durability. It can also panic
+   *   because its log is shorter than the leader believes (in etcd: `tocommit is out of range`).
+   * - Such a member may also get back old log entries that a leader had overwritten. A heartbeat then commits
+   *   those entries, as in etcd. In that case one damaged disk is enough to void safety.
+   */
+  expects({ invariant, members }: InvariantViolation): boolean {
+    if (this.atlas.safetyLost) return true;
+    if (!members.every((member) => this.hasForgotten(member))) return false;
+    if (
+      invariant === 'stateMachineSafety' &&
+      members.some((member) => this.world.invariants.hasOldTail.has(member))
+    ) {
+      this.atlas.safetyLost = true;
+      this.safetyLostNs = this.world.scheduler.nowNs;
+    }
+    return this.atlas.safetyLost || invariant === 'durableState' || invariant === 'noPanic';
+  }
+
+  /**
+   * Whether to excuse this member for losing acknowledged entries: a disk fault may have caused the loss, and
+   * the other members' disks still preserve Raft's safety.
+   */
+  forgives(member: number): boolean {
+    return !this.atlas.safetyLost && this.hasForgotten(member);
+  }
+
+  /** Reports the damage to the members' copies, or null if there was none. */
+  damageReport(): Omit<DiskDamage, 'expected'> | null {
+    this.noticeRepairs();
+    const { atlas } = this;
+    const members = this.processes.flatMap(({ number: member }): DamagedMember[] => {
+      const faults = atlas.faultsOf(member);
+      const harm = atlas.harmAt(member);
+      const copy = harm === null ? 'repaired' : harm === 'stops' ? 'damaged' : 'forgetful';
+      return faults.length === 0 ? [] : [{ member, faults, copy }];
+    });
+    if (members.length === 0) return null;
+    const mode = this.everUnrestricted ? 'unrestricted' : 'recoverable';
+    return { mode, members, safetyLostNs: this.safetyLostNs, availabilityLost: atlas.availabilityLost };
+  }
+}

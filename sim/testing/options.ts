@@ -1,0 +1,70 @@
+/** The options of `simTest`, and their validation. */
+import * as z from 'zod';
+import { plainFunction, wholeNumber } from '../base/input.ts';
+import { type CrashPointOptions, crashPointOptionsSchema } from '../search/crash_points.ts';
+import type { Violation } from '../trace/violation.ts';
+import { scenarioSchema } from '../load/scenario_schema.ts';
+import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
+import { jobsMax } from './test_seeds.ts';
+
+/** Options of `simTest`. */
+export interface SimTestOptions extends RunOverrides {
+  /** The number of new seeds to run, after the saved seeds that failed before. Required without `timeMs`. */
+  readonly seeds?: number;
+  /** The wall time after which no further new seed starts (default: no limit). At least one always runs. */
+  readonly timeMs?: number;
+  /**
+   * The number of threads that run seeds and shrink, including the test's own. DETCD_JOBS overrides any value
+   * but 1. By default, a test that takes more than a few seconds shares the cores with the other `simTest`s
+   * that are running. Each further thread evaluates the test file again, or `file` if that is given, and has
+   * its own copy of that file's variables. The result does not depend on the number.
+   */
+  readonly jobs?: number;
+  /** The first new seed (default 1). */
+  readonly from?: number;
+  /**
+   * Whether each goal must be reached by some seed (default: true if `seeds` is at least 10, unless `timeMs`
+   * ends the test first).
+   */
+  readonly goals?: boolean;
+  /**
+   * The file whose default export is the scenario, relative to the working directory or else to the test. The
+   * test then loads it as the CLI does, with fresh module state for each run and each boot of a `callback`
+   * program, and a failure also prints a `detcd run` command. The test fails with UsageError if its scenario
+   * is a modified copy. Jest cannot load the file again, so there it only adds the command.
+   */
+  readonly file?: string;
+  /**
+   * The wall-time limit for the whole test (default: 10 s per seed plus 100 s, `timeMs` plus 10 min, or 30
+   * min with `crashPoints`).
+   */
+  readonly timeoutMs?: number;
+  /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
+  readonly shrinkAttempts?: number;
+  /**
+   * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and then
+   * once for each of its I/O boundaries and each kind of fault. Failing seeds are not saved.
+   */
+  readonly crashPoints?: boolean | CrashPointOptions;
+  /**
+   * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or
+   * one that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
+   */
+  readonly finds?: string | ((violation: Violation) => boolean);
+}
+
+export const optionsSchema = overridesSchema.extend({
+  seeds: wholeNumber(0).optional(),
+  timeMs: wholeNumber(1).optional(),
+  jobs: wholeNumber(1, jobsMax).optional(),
+  from: wholeNumber(0).optional(),
+  goals: z.boolean().optional(),
+  file: z.string().optional(),
+  timeoutMs: z.number().min(0).or(z.literal(Infinity)).optional(),
+  shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
+  crashPoints: z.union([z.boolean(), crashPointOptionsSchema]).optional(),
+  finds: z
+    .union([z.string(), plainFunction], "a property id such as 'scenario/check', or a predicate")
+    .optional(),
+});
+export const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);

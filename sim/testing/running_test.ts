@@ -1,0 +1,415 @@
+/**
+ * The body of a `simTest`. It takes each step once, in this order:
+ *
+ *     load      the test's scenario                                     sim/load
+ *     search    the stored seeds and then new ones, until one fails     sim/pool
+ *     report    shrink and explain that failure, or summarize the pass  sim/report
+ */
+import { basename, join, relative } from 'node:path';
+import { printOut } from '../../core/host/printing.ts';
+import type { SimTestOptions } from './options.ts';
+import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
+import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
+import { isBuiltIn } from '../run/scenario/origin.ts';
+import { inconclusiveReasons } from '../run/verdict/earned_pass.ts';
+import { fullySimulated } from '../run/machines/process.ts';
+import type { ShrinkOptions } from '../search/shrink.ts';
+import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
+import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
+import { reproduceCommand } from '../report/command_lines.ts';
+import { describeFailures, summarizeSearch } from '../report/crash_point_report.ts';
+import { formatElapsed, plural, slugOf } from '../report/format.ts';
+import { summarizePass } from '../report/pass_summary.ts';
+import { warningLines } from '../report/warnings.ts';
+import {
+  corpusPath,
+  entriesOf,
+  readCorpus,
+  saveRegression,
+  seedOf,
+  withStoredFaults,
+} from './regressions.ts';
+import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_files.ts';
+import { overridesSchema } from '../load/run_overrides.ts';
+import { sourceOf } from '../load/scenario_file.ts';
+import { searchSeeds } from '../pool/seed_search.ts';
+import { explainFailure, isDebugging } from '../report/failure.ts';
+import { ownFileHint } from '../load/test_file.ts';
+import { TestResults } from './test_results.ts';
+import { TestProgress } from './test_progress.ts';
+import { jobsOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
+import { TestWorkers } from '../pool/test_workers.ts';
+import { version } from '../../core/version.ts';
+import { resultsVersion } from '../search/swarm_results.ts';
+import type { RunSettings } from '../pool/worker_pool.ts';
+import type { TestOutcome } from '../report/suite_index.ts';
+import { findScenarioFile } from '../load/file_option.ts';
+
+/**
+ * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
+ * message has the command that reproduces it.
+ */
+export class SimTestError extends Error {
+  /** Always `SimTestError`. */
+  override readonly name = 'SimTestError';
+}
+
+/** The entry of each error in the suite's index. It is not a field, because test runners print those. */
+export const outcomes = new WeakMap<Error, TestOutcome>();
+
+function errorWith(outcome: TestOutcome, message: string): SimTestError {
+  const error = new SimTestError(message);
+  outcomes.set(error, outcome);
+  return error;
+}
+
+/** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
+const goalSeedsMin = 10;
+
+/** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
+const commandOf = {
+  vitest: (path: string, pattern: string) => `npx vitest run ${path} -t ${pattern}`,
+  jest: (path: string, pattern: string) =>
+    `NODE_OPTIONS=--experimental-vm-modules npx jest ${path} -t ${pattern}`,
+  node: (path: string, pattern: string) => `node --test --test-name-pattern ${pattern} ${path}`,
+};
+
+export type RunnerName = keyof typeof commandOf;
+
+/** The directory for the reports and results of all tests. */
+export const runsDirectory = 'runs';
+
+/** Where a test is declared. */
+export interface TestContext {
+  readonly runner: RunnerName;
+  /** The test's name with those of its suites. */
+  readonly fullName: string;
+  /** Tells apart the tests of one file that have the same name. */
+  readonly occurrence: number;
+  readonly onProgress: (progress: string) => void;
+  /** The wall time after which the runner has given up on the test. */
+  readonly timeoutMs: number;
+  readonly hasSetupFiles: boolean;
+}
+
+/** Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError. */
+export async function runSimTest(
+  loader: ScenarioLoader,
+  name: string,
+  options: SimTestOptions,
+  given: object,
+  testPath: string,
+  context: Partial<TestContext> = {},
+): Promise<string> {
+  const test = new RunningTest(loader, name, options, given, testPath, {
+    runner: 'vitest',
+    fullName: name,
+    occurrence: 1,
+    onProgress: () => undefined,
+    timeoutMs: Infinity,
+    hasSetupFiles: false,
+    ...context,
+  });
+  try {
+    return await test.run();
+  } finally {
+    test.close();
+  }
+}
+
+class RunningTest {
+  private readonly name: string;
+  private readonly options: SimTestOptions;
+  private readonly testPath: string;
+  private readonly context: TestContext;
+  private readonly scenarioFile: string | undefined;
+  private readonly scenario: LoadedScenario;
+  private readonly corpusFile: string;
+  private readonly corpus: ReturnType<typeof readCorpus>;
+  private readonly seeds: TestSeeds;
+  private readonly progress: TestProgress;
+  private readonly results: TestResults | undefined;
+  private finishedCount: number;
+  private readonly workers: TestWorkers;
+  private readonly local: LocalRunner;
+
+  constructor(
+    loader: ScenarioLoader,
+    name: string,
+    options: SimTestOptions,
+    given: object,
+    testPath: string,
+    context: TestContext,
+  ) {
+    [this.name, this.options, this.testPath, this.context] = [name, options, testPath, context];
+    const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
+    const scenarioFile = (this.scenarioFile =
+      file === undefined ? undefined : findScenarioFile(file, testPath));
+    // Jest's `require` cannot load ES modules, which a reload needs.
+    const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
+    this.scenario =
+      loadedFile === undefined
+        ? loader.loadObject(given, scenarioFile ?? testPath, this.address)
+        : loader.load(loadedFile);
+    this.corpusFile = corpusPath(testPath);
+    this.corpus = readCorpus(this.corpusFile);
+    const storedSeeds = entriesOf(this.corpus, context.fullName).map(seedOf);
+    // A part of the seeds need not find a known bug.
+    this.seeds = seedsOfTest(storedSeeds, from, seeds, finds === undefined);
+    const jobs = jobsOfEnvironment() ?? options.jobs;
+    const isSingle = options.jobs === 1 || isDebugging();
+    this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
+    // Reproducing one seed must not replace the results of all, and `detcd report` cannot expect a failure.
+    const hasResults = process.env['DETCD_SEED'] === undefined && finds === undefined;
+    this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
+    this.finishedCount = this.results?.resumed.size ?? 0;
+    this.workers = new TestWorkers({
+      scenario: this.scenario,
+      settings: this.settings,
+      jobs: isSingle || crashPoints !== false ? 1 : jobs,
+      // A setup file may mock a module, and a worker that lacks the mock may still agree on the first seed.
+      obstacle:
+        context.hasSetupFiles && loadedFile === undefined && options.jobs === undefined
+          ? `worker threads do not run \`setupFiles\`. If the scenario does not depend on them, set the test's \`jobs\`. Otherwise: ${ownFileHint}`
+          : undefined,
+      onUnusable: (reason) =>
+        this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
+    });
+    const withStored = (seeded: LoadedRequest): LoadedRequest => ({
+      ...withStoredFaults(seeded, this.corpusFile, context.fullName, this.corpus),
+      scenario: this.scenario,
+    });
+    this.local = new LocalRunner({
+      scenario: this.scenario,
+      settings: this.settings,
+      stored: new Map(storedSeeds.map((seed) => [seed, withStored])),
+      crashPoints: crashPoints === true ? {} : crashPoints || null,
+      isSought: (verdict) => isSought(verdict, options),
+      onRun: (wallMs) => this.workers.noteRun(wallMs),
+    });
+  }
+
+  async run(): Promise<string> {
+    const { name, seeds, options, workers } = this;
+    if (this.seedCount === 0) {
+      if (
+        seeds.shard.count === 1 ||
+        (options.seeds === 0 && entriesOf(this.corpus, this.context.fullName).length === 0)
+      )
+        throw new SimTestError(
+          `there is nothing to run: \`seeds\` is 0, and ${this.corpusFile} has no seeds for this test`,
+        );
+      printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
+      return 'Other shards have all of its seeds.';
+    }
+    const { passes, failure, isTimedOut } = await searchSeeds({
+      ...seeds,
+      timeMs: options.timeMs ?? Infinity,
+      workers,
+      local: this.local,
+      timeoutMs: this.context.timeoutMs,
+      resumed: this.results?.resumed ?? new Map(),
+      onResult: (result) => this.onResult(result),
+    });
+    if (isTimedOut)
+      throw new SimTestError(
+        `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
+      );
+    if (failure === undefined) return this.confirmPass(passes);
+    if (failure.problem === null && isSought(failure.file.info.verdict, options))
+      return `Seed ${failure.request.seed} found the known bug.`;
+    throw this.errorFor(failure);
+  }
+
+  close(): void {
+    this.workers.close();
+    this.results?.close();
+  }
+
+  private get seedCount(): number {
+    return this.seeds.saved.length + this.seeds.freshCount;
+  }
+
+  private get relativePath(): string {
+    return relative(process.cwd(), this.testPath).replaceAll('\\', '/');
+  }
+
+  /** The test as the CLI names it. */
+  private get address(): string {
+    return `${this.relativePath}#${this.context.fullName}`;
+  }
+
+  /** The options that override the scenario's settings. */
+  private get settings(): RunSettings {
+    const overrides = Object.entries(this.options).filter(
+      ([key, value]) => key in overridesSchema.shape && value !== undefined,
+    );
+    return { bugs: [], ...Object.fromEntries(overrides) };
+  }
+
+  /** Whether each goal must be reached once all seeds have run. */
+  private get hasGoals(): boolean {
+    const { goals, seeds = 0 } = this.options;
+    return goals ?? seeds >= goalSeedsMin;
+  }
+
+  private createResults(jobs: number): TestResults {
+    const { scenarioFile, testPath, context, options } = this;
+    return new TestResults({
+      preferred: join(runsDirectory, basename(testPath), slugOf(context.fullName)),
+      owner: [testPath, context.fullName, context.occurrence],
+      scenario: this.scenario.name,
+      source: () => ({
+        path: scenarioFile ?? this.address,
+        crc32c: sourceOf(scenarioFile ?? testPath).crc32c,
+      }),
+      session: {
+        kind: 'detcd swarm',
+        version: resultsVersion,
+        build: version,
+        ...this.settings,
+        goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
+        jobs,
+        shard: this.seeds.shard,
+        ...(options.timeMs === undefined && { runs: this.seedCount }),
+      },
+      // The summary of a search of crash points is not in the file.
+      resumes: process.env['DETCD_RESUME'] === '1' && !options.crashPoints,
+    });
+  }
+
+  private onResult(result: SwarmResult): void {
+    const { progress, results } = this;
+    if (progress.isLong) results?.keep();
+    // A saved seed runs again even if the test resumes.
+    if (results?.resumed.has(result.seed) !== true || !result.passed) {
+      // A report on several tests must not check the goals of one that has turned that off.
+      const missed = this.hasGoals ? result.missed : [];
+      results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
+      this.finishedCount++;
+    }
+    if (!result.passed) return progress.isLong ? progress.print(`seed ${result.seed} failed`) : undefined;
+    const text = progress.countSeeds(this.finishedCount, this.workers.jobs);
+    if (text !== undefined)
+      this.context.onProgress(
+        results?.path === undefined ? text : `${text}. DETCD_RESUME=1 continues from ${results.path}`,
+      );
+  }
+
+  /** Saves, shrinks and explains a failing seed. */
+  private errorFor({ request, search, file, problem }: FailedSeed): SimTestError {
+    const { name, scenario, corpusFile, context } = this;
+    const { seed } = request;
+    if (search === null) saveRegression(corpusFile, context.fullName, seed, file?.info);
+    // Test runners treat the name filter as a regular expression.
+    const pattern = quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+    const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
+    const [headline, ...details] =
+      problem === null
+        ? explainFailure(request, file, this.shrinkOptions(request), context.fullName, directory)
+        : problem;
+    const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
+    if (search !== null) lines.push(...describeFailures(search).map(textWithoutCredentials), '');
+    else if (request.faultSchedule !== undefined)
+      lines.push(
+        `These faults come from ${relative('.', corpusFile)}, not from the nemesis. If they no longer matter, delete the entry with seed ${seed} under "${context.fullName}" in that file.`,
+      );
+    if (problem === null) lines.push(...warningLines(file.info));
+    lines.push(
+      `reproduce: DETCD_SEED=${seed} ${commandOf[context.runner](quoted(this.relativePath), pattern)}`,
+    );
+    const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
+    if (file !== null && named !== null && request.faultSchedule === undefined)
+      lines.push(`or:        ${reproduceCommand(file.info, { scenario: named })}`);
+    const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
+    const report = problem === null ? reportIn(directory) : undefined;
+    return errorWith({ status, summary: `Seed ${seed}: ${headline}`, report }, lines.join('\n'));
+  }
+
+  private shrinkOptions(request: LoadedRequest): ShrinkOptions {
+    const { shrinkAttempts: attempts = 50 } = this.options;
+    const of = attempts === Infinity ? '' : ` of at most ${attempts}`;
+    let lastMs = performance.now();
+    return {
+      attempts,
+      parallel: (search) => this.workers.shrinker(request, search, attempts),
+      onRun: ({ tried }) => {
+        this.workers.noteRun(performance.now() - lastMs);
+        lastMs = performance.now();
+        this.progress.update(`shrinking seed ${request.seed}, attempt ${tried}${of}`);
+      },
+    };
+  }
+
+  /**
+   * Prints and returns the summary of a test in which no seed failed. Throws unless it has earned its pass.
+   */
+  private confirmPass(passes: readonly SwarmResult[]): string {
+    const { name, options } = this;
+    const { searches } = this.local;
+    const { number, count } = this.seeds.shard;
+    const seeds = plural(passes.length, 'seed');
+    const isWhole = process.env['DETCD_SEED'] === undefined && count === 1;
+    const reasons = inconclusiveReasons(
+      searches.length > 0 ? searches.flatMap(({ activities }) => activities) : activitiesOf(passes),
+      isWhole && options.seeds !== 0 ? 'test' : 'sample',
+    );
+    if (reasons.length > 0) {
+      const lines = reasons.map(({ id, message }) => `  ${id}: ${message}`);
+      const summary = reasons.map(({ message }) => message).join('\n');
+      throw errorWith(
+        { status: 'inconclusive', summary },
+        [`inconclusive after ${seeds}:`, ...lines].join('\n'),
+      );
+    }
+    if (searches[0] !== undefined && searches.every(({ points }) => points === 0)) {
+      const summary = summarizeSearch(searches[0]);
+      throw errorWith({ status: 'inconclusive', summary }, `inconclusive: ${summary}`);
+    }
+    if (options.finds !== undefined)
+      throw new SimTestError(`none of ${passes.length} seeds found ${String(options.finds)}`);
+    const resumedCount = this.results?.resumed.size ?? 0;
+    const isOutOfTime = passes.length < this.seedCount;
+    const reached = new Set(passes.flatMap((result) => result.reached));
+    const missed = this.scenario.sometimes.map(({ goal }) => goal).filter((goal) => !reached.has(goal));
+    if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
+      throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
+    const summary = [
+      `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
+      ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
+      searches.length > 0 ? summarizeSearch(...searches) : summarizePass(passes),
+    ].join(', ');
+    const warnings = new Set(passes.flatMap(warningLines));
+    printOut(`PASSED  ${name}: ${summary}\n${[...warnings].map((line) => `  ${line}\n`).join('')}`);
+    return summary;
+  }
+}
+
+function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
+  // If a program could not be simulated, the other violations say nothing about the known bug.
+  const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
+  const candidates = unsimulated.length > 0 ? unsimulated : violations;
+  return candidates.some((violation) =>
+    typeof finds === 'function' ? finds(violation) : violation.id === finds,
+  );
+}
+
+/** How often each test name has failed in this process. Tests in different suites may share a name. */
+const failureCounts = new Map<string, number>();
+
+/** Claims the directory for a failing seed: `runs/TESTFILE/TEST-NAME-SEED`. */
+function directoryFor(testPath: string, name: string, seed: string): string {
+  const key = JSON.stringify([testPath, name, seed]);
+  const preferred = join(runsDirectory, basename(testPath), `${slugOf(name)}-${seed}`);
+  return claimDirectory(preferred, [key, increment(failureCounts, key)]);
+}
+
+function quoted(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** Increments a counter, and returns its new value. */
+export function increment(counts: Map<string, number>, key: string): number {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+  return counts.get(key) ?? 0;
+}

@@ -1,0 +1,151 @@
+/**
+ * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
+ */
+import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
+import {
+  increment,
+  outcomes,
+  type RunnerName,
+  runsDirectory,
+  runSimTest,
+  SimTestError,
+} from './running_test.ts';
+import type { ScenarioLoader } from '../load/loader.ts';
+import { checkInput, UsageError } from '../base/input.ts';
+import { messageOfError } from '../base/message.ts';
+import type { Machines, Scenario } from '../run/scenario/scenario.ts';
+import type { DefaultMachines } from '../load/scenario_schema.ts';
+import { scenarioSchema } from '../load/scenario_schema.ts';
+import { textWithoutCredentials } from '../files/run_files.ts';
+import { isDebugging } from '../report/failure.ts';
+import { activeCollector } from '../load/test_file.ts';
+import { recordOutcome, type TestOutcome } from '../report/suite_index.ts';
+import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';
+import { callerOf } from '../load/user_code.ts';
+
+const msPerSeed = 10_000;
+const crashPointsMs = 1_800_000;
+/** The time for the last seed, shrinking and the report, after `timeMs` has passed. */
+const overtimeMs = 600_000;
+
+/**
+ * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test,
+ * then new ones, on all free cores. The first seed that fails is added to that file and shrunk, and its
+ * report is written to `runs/`, where `index.html` lists all tests. The test also fails if it is
+ * inconclusive: a property read only empty data, a kind of operation never succeeded, or no fault was
+ * injected. A pass prints one line, and a long test prints its progress. DETCD_SEED=N runs only that seed,
+ * and DETCD_SHARD=I/N part I of N of the seeds. DETCD_RESUME=1 continues an interrupted test. Throws
+ * UsageError if an option or the scenario is invalid.
+ *
+ * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
+ * survives their crashes, which can hide a bug. Declare a program's state inside its function.
+ *
+ * @example
+ * import { etcd, node, simTest, unique } from 'detcd';
+ *
+ * simTest('an invoice is charged once', {
+ *   machines: { etcd: etcd(), worker: node('./worker.ts', { count: 3 }) },
+ *   seeds: 200,
+ *   check: ({ logs }) => unique(logs('charged'), 'invoice'),
+ * });
+ */
+export interface SimTest {
+  <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+    name: string,
+    test: SimTestOptions & Scenario<Of, Primary, Input>,
+  ): void;
+  <Of extends Machines = DefaultMachines, Primary extends string = string, Input = unknown>(
+    name: string,
+    options: SimTestOptions,
+    scenario: Scenario<Of, Primary, Input>,
+  ): void;
+}
+
+/**
+ * Declares a test in a test runner. The runner passes the test file's path to `body`, if it knows the path,
+ * and the test's name with those of its suites.
+ */
+export type Declare = (
+  name: string,
+  timeoutMs: number,
+  body: (testPath?: string, fullName?: string) => Promise<void>,
+) => void;
+
+/** The features that only some test runners have. */
+export interface RunnerFeatures {
+  readonly importModule?: ImportModule;
+  /** Whether the runner executes files of the user's before each test file. */
+  readonly hasSetupFiles?: () => boolean;
+}
+
+/** The longest that a timer can wait. */
+const neverMs = 2 ** 31 - 1;
+
+/** Returns the `simTest` function of a test runner. */
+export function simTestOf(
+  loader: ScenarioLoader,
+  runner: RunnerName,
+  declare: Declare,
+  { importModule, hasSetupFiles }: RunnerFeatures = {},
+): SimTest {
+  return function simTest(name: string, options: SimTestOptions, given?: object): void {
+    const subject = `simTest('${name}')`;
+    checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
+    const scenario =
+      given === undefined
+        ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
+        : checkInput(scenarioSchema, given, subject);
+    if (options.seeds === undefined && options.timeMs === undefined)
+      throw new UsageError(
+        `${subject}: \`seeds\` is missing. Give a number of seeds, a time budget \`timeMs\`, or both.`,
+        ['seeds'],
+      );
+    const collect = activeCollector();
+    if (collect !== undefined) return collect(name, options, scenario);
+    const { frame, file } = callerOf(simTest);
+    const limitMs = isDebugging() ? neverMs : Math.min(timeoutMsOf(options), neverMs);
+    const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
+    declare(name, limitMs, async (testPath = file, fullName = name) => {
+      const record = (outcome: TestOutcome): void =>
+        recordOutcome(
+          runsDirectory,
+          { path: testPath, name: fullName, occurrence },
+          { ...outcome, summary: textWithoutCredentials(outcome.summary) },
+        );
+      const summary = 'The test is still running, or its process was stopped';
+      record({ status: 'unfinished', summary: `${summary}.` });
+      const onProgress = (progress: string): void =>
+        record({ status: 'unfinished', summary: `${summary}: ${progress}` });
+      try {
+        if (options.file !== undefined && runner !== 'jest')
+          await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
+        record({
+          status: 'passed',
+          summary: await runSimTest(loader, name, options, scenario, testPath, {
+            runner,
+            fullName,
+            occurrence,
+            onProgress,
+            timeoutMs: limitMs,
+            hasSetupFiles: hasSetupFiles?.() ?? false,
+          }),
+        });
+      } catch (error) {
+        record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
+        // Make the runner point at the user's test instead of this file.
+        if (error instanceof SimTestError || error instanceof UsageError)
+          error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+        throw error;
+      }
+    });
+  };
+}
+
+function timeoutMsOf({ timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions): number {
+  if (timeoutMs !== undefined) return timeoutMs;
+  if (crashPoints) return (timeMs ?? 0) + crashPointsMs;
+  return timeMs === undefined ? msPerSeed * (seeds + 10) : timeMs + overtimeMs;
+}
+
+/** How often each test name has been declared in each file. */
+const declarationCounts = new Map<string, number>();

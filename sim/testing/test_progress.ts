@@ -1,0 +1,82 @@
+/**
+ * What a running `simTest` shows. It prints whole lines, because a test runner owns the terminal. A test that
+ * ends within seconds prints nothing.
+ */
+import { printError } from '../../core/host/printing.ts';
+import { grouped } from '../base/format_values.ts';
+import { formatElapsed, plural } from '../report/format.ts';
+
+export interface TestProgressOptions {
+  readonly name: string;
+  /** The number of seeds, which may be Infinity. */
+  readonly seeds: number;
+  readonly timeMs: number;
+}
+
+const quietMs = 3000;
+/** The interval between two lines doubles until it is this long. */
+const intervalMsMax = 20_000;
+
+export class TestProgress {
+  private readonly options: TestProgressOptions;
+  private readonly now: () => number;
+  private readonly startMs: number;
+  private dueMs = quietMs;
+  private last: { readonly count: number; readonly elapsedMs: number } | undefined;
+
+  /** `now` is a clock in milliseconds. */
+  constructor(options: TestProgressOptions, now = (): number => performance.now()) {
+    this.options = options;
+    this.now = now;
+    this.startMs = now();
+  }
+
+  get elapsedMs(): number {
+    return this.now() - this.startMs;
+  }
+
+  /** Whether the test has taken long enough to show its progress. */
+  get isLong(): boolean {
+    return this.elapsedMs >= quietMs;
+  }
+
+  /**
+   * If the last line was a while ago, prints and returns a text such as `34 of 200 seeds, 2 jobs, about 50 s
+   * left`.
+   */
+  countSeeds(count: number, jobs: number): string | undefined {
+    if (!this.isDue()) return undefined;
+    const { elapsedMs, last, options } = this;
+    this.last = { count, elapsedMs };
+    const parts = [
+      options.seeds === Infinity
+        ? plural(count, 'seed')
+        : `${grouped(count)} of ${plural(options.seeds, 'seed')}`,
+      plural(jobs, 'job'),
+    ];
+    // The first runs are several times slower than the rest, so only the last interval predicts anything.
+    if (last !== undefined) {
+      const seedsMs = ((options.seeds - count) * (elapsedMs - last.elapsedMs)) / (count - last.count);
+      const leftMs = Math.max(0, Math.min(seedsMs, options.timeMs - elapsedMs));
+      parts.push(`about ${formatElapsed(Math.ceil(leftMs / 1000) * 1000)} left`);
+    }
+    this.print(parts.join(', '));
+    return parts.join(', ');
+  }
+
+  /** Prints a line if the last one was a while ago. */
+  update(text: string): void {
+    if (this.isDue()) this.print(text);
+  }
+
+  print(text: string): void {
+    printError(`RUNS    ${this.options.name}: ${text}\n`);
+  }
+
+  private isDue(): boolean {
+    const { elapsedMs } = this;
+    if (elapsedMs < this.dueMs) return false;
+    this.dueMs = elapsedMs + Math.min(elapsedMs, intervalMsMax);
+    return true;
+  }
+}

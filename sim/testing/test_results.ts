@@ -1,0 +1,97 @@
+/**
+ * The results file of a `simTest`, in the format of a swarm's. It lets an interrupted test resume, and lets
+ * `detcd report` merge shards. Most tests end within seconds, so results are written only from `keep` on.
+ */
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { msg } from '../base/message.ts';
+import { UsageError } from '../base/usage_error.ts';
+import type { SwarmResult } from '../search/swarm.ts';
+import type { SessionLine, SessionSource } from '../search/swarm_results.ts';
+import { createViolation } from '../trace/violation.ts';
+import { ignoringErrors } from '../files/leftovers.ts';
+import { claimDirectory } from '../files/run_files.ts';
+import { readResults, resultsFileName, ResultsWriter } from '../files/swarm_results.ts';
+
+export interface TestResultsOptions {
+  /** The directory to use, unless another test owns it. `owner` identifies this test. */
+  readonly preferred: string;
+  readonly owner: readonly unknown[];
+  readonly scenario: string;
+  readonly source: () => SessionSource;
+  readonly session: Omit<SessionLine, 'sources' | 'scenarios'>;
+  /** Whether to take over the passes of an earlier run of the same test file and shard. */
+  readonly resumes: boolean;
+}
+
+export class TestResults {
+  /** The passes that were taken over, by seed. */
+  readonly resumed = new Map<string, SwarmResult>();
+  private readonly options: TestResultsOptions;
+  private readonly unwritten: SwarmResult[] = [];
+  /** Null if the file is closed or cannot be written, which must not change the test's verdict. */
+  private file:
+    { readonly path: string; readonly name: string; readonly writer: ResultsWriter } | null | undefined;
+
+  constructor(options: TestResultsOptions) {
+    this.options = options;
+    // The results of an earlier run must not outlive this one.
+    if (options.session.shard.count > 1 || existsSync(options.preferred)) this.keep();
+  }
+
+  /** Undefined if there is no file. */
+  get path(): string | undefined {
+    return this.file?.path;
+  }
+
+  add(result: SwarmResult): void {
+    this.unwritten.push({ ...result, failures: result.failures.map(withoutValues) });
+    if (this.file !== undefined) this.keep();
+  }
+
+  /** Writes the results so far, and from now on each one at once. */
+  keep(): void {
+    try {
+      if (this.file === undefined) this.open();
+      for (const result of this.unwritten.splice(0))
+        this.file?.writer.add({ ...result, scenario: this.file.name });
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      this.close();
+    }
+  }
+
+  close(): void {
+    this.file?.writer.close();
+    this.file = null;
+  }
+
+  private open(): void {
+    const { preferred, owner, scenario, source, session: given, resumes } = this.options;
+    const directory = claimDirectory(preferred, owner);
+    // The tests of a file share their scenario's default name, and a report tells results apart by name.
+    const name = `${scenario}-${basename(directory)}`;
+    const session = { ...given, scenarios: [name], sources: { [name]: source() } };
+    const path = join(directory, resultsFileName(session.shard));
+    const earlier = resumes ? ignoringErrors(() => readResults(path)) : undefined;
+    if (isDeepStrictEqual({ ...earlier?.sessions[0], jobs: 0 }, { ...session, jobs: 0 }))
+      for (const result of earlier?.results ?? [])
+        if (result.passed) this.resumed.set(result.seed, { ...result, scenario, endedMs: 0 });
+    this.unwritten.unshift(...this.resumed.values());
+    for (const other of readdirSync(directory)) {
+      const match = /^results(?:-\d+-of-(\d+))?\.jsonl$/.exec(other);
+      if (match !== null && Number(match[1] ?? 1) !== session.shard.count)
+        rmSync(join(directory, other), { force: true });
+    }
+    this.file = { path, name, writer: new ResultsWriter(path, session, 0) };
+  }
+}
+
+type Failure = SwarmResult['failures'][number];
+
+/** A violation's values may be credentials, which only the report's redaction recognizes. */
+function withoutValues({ id, atNs, location }: Failure): Failure {
+  const message = msg('test/seed-failed', "the test's output has the details");
+  return { ...createViolation(id, message, atNs, location && { location }), signature: id };
+}

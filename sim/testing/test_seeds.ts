@@ -1,0 +1,67 @@
+/** Decides which seeds a `simTest` runs, and on how many threads, from its options and the environment. */
+import { UsageError } from '../base/usage_error.ts';
+import type { Shard } from '../search/swarm.ts';
+import { parseShard } from '../files/swarm_results.ts';
+
+/** The most threads that an option, a flag or a variable may ask for. */
+export const jobsMax = 1024;
+
+/** The seeds of a test, or of its shard. */
+export interface TestSeeds {
+  readonly shard: Shard;
+  readonly saved: readonly string[];
+  readonly fresh: Iterator<string, void>;
+  /** The number of `fresh` seeds, which may be Infinity. */
+  readonly freshCount: number;
+}
+
+const whole: Shard = { number: 1, count: 1 };
+
+/**
+ * Returns the saved seeds and `count` new ones from `from` on, reduced by DETCD_SEED or DETCD_SHARD. Unless
+ * `isDivisible`, the first shard gets all of them. Throws UsageError for an invalid shard.
+ */
+export function seedsOfTest(
+  known: readonly string[],
+  from: number,
+  count: number,
+  isDivisible: boolean,
+): TestSeeds {
+  const only = process.env['DETCD_SEED'];
+  if (only !== undefined) return { shard: whole, saved: [only], fresh: [].values(), freshCount: 0 };
+  const given = shardOfEnvironment();
+  if (!isDivisible && given.number > 1) return { shard: given, saved: [], fresh: [].values(), freshCount: 0 };
+  const shard = isDivisible ? given : whole;
+  const isOwn = (position: number): boolean => position % shard.count === shard.number - 1;
+  const repeated = known.filter((seed) => {
+    const position = Number(seed) - from;
+    return String(Number(seed)) === seed && position >= 0 && position < count && isOwn(position);
+  });
+  function* fresh(): Generator<string, void> {
+    for (let position = shard.number - 1; position < count; position += shard.count)
+      if (!repeated.includes(String(from + position))) yield String(from + position);
+  }
+  return {
+    shard,
+    saved: known.filter((_, position) => isOwn(position)),
+    fresh: fresh(),
+    freshCount: Math.max(0, Math.ceil((count - shard.number + 1) / shard.count)) - repeated.length,
+  };
+}
+
+function shardOfEnvironment(): Shard {
+  const given = process.env['DETCD_SHARD'] ?? '';
+  try {
+    return given === '' ? whole : parseShard(given);
+  } catch (error) {
+    throw new UsageError(`DETCD_SHARD: ${(error as Error).message}`);
+  }
+}
+
+/** Returns the number in DETCD_JOBS, if it is set. Throws UsageError if it is invalid. */
+export function jobsOfEnvironment(): number | undefined {
+  const given = process.env['DETCD_JOBS'] ?? '';
+  if (given === '') return undefined;
+  if (/^[1-9]\d*$/.test(given) && Number(given) <= jobsMax) return Number(given);
+  throw new UsageError(`DETCD_JOBS: expected a whole number from 1 to ${jobsMax}, got "${given}".`);
+}

@@ -1,0 +1,75 @@
+/** A scenario is identified by its origin, and not by its name. */
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { loader } from '../../cli/shared/run_selection.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { callback, replay, run } from '../../sim/api/library.ts';
+import { readRunFile } from '../../sim/files/run_files.ts';
+import { ScenarioLoader } from '../../sim/load/loader.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
+import { detcdHere, detcdIn } from '../cli/run_here.ts';
+import { itLong } from '../runs.ts';
+import { project } from '../runtimes/node/project.ts';
+
+const idle = `import { callback } from 'detcd';
+  export default { machines: { a: callback(() => ({})) }, durationMs: 1000, *nemesis() {} };`;
+
+describe('a scenario with the name of a built-in one', () => {
+  it('runs from its file, and its trace is never replayed on the built-in one', () => {
+    const folder = project({
+      'rolling-upgrade.mjs': `import { etcd } from 'detcd';
+        export default { machines: { etcd: etcd() }, durationMs: 1000 };`,
+    });
+    const ran = detcdIn(folder, 'run', './rolling-upgrade.mjs', '--out', 'out');
+    expect(ran).toMatchObject({ code: 0, err: '', out: expect.stringContaining('A simulation of etcd.') });
+    expect(ran.out).toContain('npx detcd run ./rolling-upgrade.mjs');
+    expect(detcdHere('replay', join(folder, 'out'))).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('name that file with --scenario'),
+    });
+  });
+
+  it('is recorded as custom if it was passed as an object', () => {
+    const scenario = {
+      name: 'calm-days',
+      machines: { a: callback(() => ({})) },
+      durationMs: 1000,
+      *nemesis() {},
+    };
+    const { trace } = run(scenario).save(project({}));
+    expect(readRunFile(trace).info.options.source).toEqual({ file: 'loader.test.ts' });
+    expect(() => replay(trace)).toThrow('custom scenario');
+    expect(replay(trace, scenario).differences).toEqual([]);
+  });
+
+  itLong("does not replace the scenario of a swarm's canary", () => {
+    const folder = project({ 'power-failure.mjs': idle });
+    const { out } = detcdIn(folder, 'swarm', './power-failure.mjs', '--seeds', '10', '--canary', '--json');
+    expect(JSON.parse(out).canary).toMatchObject({ runs: 1, found: 1 });
+  });
+
+  it('cannot share a swarm with the built-in one', () => {
+    const path = join(project({ 'calm-days.mjs': idle }), 'calm-days.mjs');
+    expect(detcdIn('.', 'swarm', 'calm-days', path)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('both have the name calm-days'),
+    });
+  });
+});
+
+it('a built-in scenario stays built in as an object, but a modified copy does not', () => {
+  const builtIn = findScenario('calm-days');
+  expect(isBuiltIn(loader.loadObject(builtIn, 'a.test.ts'))).toBe(true);
+  expect(loader.loadObject({ ...builtIn, clients: 1 }, 'a.test.ts').origin.source).toEqual({
+    file: 'a.test.ts',
+  });
+});
+
+it('a loader has only the scenarios and services that its entry point supplies', () => {
+  const bare = new ScenarioLoader({ extendService: (service) => service });
+  expect(() => bare.load('calm-days')).toThrow('there is no scenario "calm-days"');
+  // This file has imported the library and the CLI, which supply upstream etcd to their own loaders.
+  const scenario = bare.loadObject(findScenario('calm-days'), 'a.test.ts');
+  expect(() => runScenario({ scenario, seed: '1', etcd: '3.6' })).toThrow('upstream etcd runs only in Node');
+});
