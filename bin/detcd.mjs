@@ -5,7 +5,8 @@ import { fileURLToPath } from 'node:url';
 
 const at = (path) => new URL(`../${path}`, import.meta.url);
 // A clone builds itself on first use. The published package is already built, and has no tools.
-if (existsSync(at('tools/build_targets.mjs')) && !existsSync(at('dist/stamps/quick-program')))
+const isBuilt = ['dist/stamps/quick-program', 'dist/program/main.js'].every((path) => existsSync(at(path)));
+if (!isBuilt && existsSync(at('tools/build_targets.mjs')))
   await (await import('../tools/build_targets.mjs')).build('quick-program');
 // Node 22.1 and later can cache compiled code between starts. The cache is next to the program, not in a
 // shared temporary directory, where another user could replace it.

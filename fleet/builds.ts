@@ -8,7 +8,7 @@
  */
 import { execFile, type ExecFileOptions } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdtempSync, realpathSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -47,6 +47,12 @@ interface Manifest {
 
 const manifestIn = async (folder: string): Promise<Manifest> =>
   JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
+
+/** An installed detcd is complete, and lacks the build script that its `prepack` runs in a clone. */
+async function isInstalledDetcd(folder: string): Promise<boolean> {
+  const { name }: Manifest = await manifestIn(folder).catch(() => ({}));
+  return name === 'detcd' && !existsSync(join(folder, 'tools/build.mjs'));
+}
 
 /** Runs a command and returns its stdout. Removes the database and webhook variables from its environment. */
 function run(
@@ -107,8 +113,7 @@ export class BuildWorkspace {
         );
       const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
       if (isHere || commit !== null) directory = source;
-      // The running detcd is built already, and an installed one lacks the files that its `prepack` script needs.
-      const scripts = isHere && realpathSync(source) === resolve(ownFolder) ? ['--ignore-scripts'] : [];
+      const scripts = isHere && (await isInstalledDetcd(source)) ? ['--ignore-scripts'] : [];
       await run('npm', ['pack', '--loglevel=error', ...scripts, source], { cwd });
       file = join(cwd, (await readdir(cwd))[0] ?? '');
       name = commit === null || source.includes('node_modules') ? basename(file, '.tgz') : commit;

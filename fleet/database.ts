@@ -99,7 +99,7 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
   const data = join(folder, 'postgres');
   if (!creates && !existsSync(data))
     throw new UsageError(
-      `there is no fleet in ${folder}: create one with \`detcd fleet submit\`, or choose another with --db.`,
+      `there is no fleet in ${folder}: create one with \`detcd fleet submit --seeds 100\`, or choose another with --db.`,
     );
   const { PGlite } = await import('@electric-sql/pglite');
   let lock: DataLock;

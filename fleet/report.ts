@@ -100,6 +100,9 @@ export function failureLines({
           `  not seen in ${plural(absence.passedSeeds, 'seed')} of newer builds; at its rate, ${grouped(absence.neededSeeds)} distinct passing seeds close it`,
         ]),
     ...faultLines,
+    ...(shrunk.length > faultLines.length
+      ? [`    and ${shrunk.length - faultLines.length} more, which --json lists`]
+      : []),
     `  reproduce: ${reproduce}`,
   ];
 }
@@ -146,6 +149,8 @@ export async function serveReport(
   address: string,
   allowedHosts: readonly string[],
 ): Promise<Server> {
+  // In a clone, build the viewer before the first request.
+  viewerFolder();
   const [, host = '127.0.0.1', port] = /^(?:(.+):)?(\d+)$/.exec(address) ?? [];
   if (!(Number(port) < 65_536))
     throw new UsageError(`--listen: expected PORT or HOST:PORT, got "${address}".`);

@@ -28,7 +28,7 @@ export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios);
 export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...builtIn(modelScenarios)];
 
 /**
- * Scenarios that can be run by name but that `detcd list` does not show: that of `npm start`, lessons,
+ * Scenarios that can be run by name but that no swarm of the catalogue runs: that of `npm start`, lessons,
  * recorded fault schedules, an empty cluster, and the scenarios that reproduce injected bugs.
  */
 export const unlisted: readonly CompleteScenario[] = builtIn([

@@ -2,6 +2,7 @@
 
 /** Each heading with the pattern of its scenarios' names. The first match wins. */
 const groups: readonly (readonly [heading: string, names: RegExp])[] = [
+  ['etcd: a first run', /^leader-failover$/],
   ['Redis model', /^redis-/],
   ['ZooKeeper model', /^zookeeper/],
   ['Multi-Raft model', /^multiraft-/],

@@ -3,7 +3,7 @@
 // A built target has a stamp, dist/stamps/NAME, with the fingerprint of the sources that it was built from. The
 // stamp is written last, so an interrupted build leaves none. Every build first removes all stale stamps. In a
 // clone, detcd builds a target that has no stamp when it first needs it (`buildIfMissing` in
-// core/host/package_root.ts), so it never combines a new program with an old viewer.
+// sim/files/build_on_demand.ts), so it never combines a new program with an old viewer.
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
@@ -61,7 +61,7 @@ const targets = {
   },
   types: {
     label: 'the type declarations',
-    sources: [...simulator, 'cli', 'tsconfig.base.json'],
+    sources: [...simulator, 'cli'],
     outputs: ['dist/types'],
     build: copyTypes,
   },
@@ -123,7 +123,7 @@ async function lock() {
     const owner = ownerOf(path);
     if (owner === null) rmSync(path, { force: true });
     else if (isFirst)
-      process.stderr.write(`waiting for the build in process ${owner}, which holds ${path} ...\n`);
+      process.stderr.write(`waiting for the build in process ${owner}. If there is none, delete ${path}\n`);
     await sleep(100);
   }
   const unlock = () => {
@@ -138,8 +138,10 @@ async function lock() {
 function ownerOf(path) {
   try {
     const pid = Number(readFileSync(path, 'utf8'));
+    // No build takes this long, and after a reboot another process may have the id.
+    if (Date.now() - statSync(path).mtimeMs > (pid === 0 ? 10_000 : 1_800_000)) return null;
     // The file is empty for an instant after its creation.
-    if (pid === 0) return Date.now() - statSync(path).mtimeMs < 10_000 ? pid : null;
+    if (pid === 0) return pid;
     // In a container, a new process often gets the id of a killed one.
     return pid !== process.pid && process.kill(pid, 0) ? pid : null;
   } catch (error) {
@@ -163,7 +165,13 @@ function removeStaleStamps() {
   const fingerprints = new Map();
   for (const [name, { sources, outputs }] of Object.entries(targets)) {
     if (sources === undefined) continue;
-    const all = [...sources, 'package.json', 'package-lock.json', 'tools/build_targets.mjs'];
+    const all = [
+      ...sources,
+      'package.json',
+      'package-lock.json',
+      'tsconfig.base.json',
+      'tools/build_targets.mjs',
+    ];
     fingerprints.set(name, createHash('sha256').update(all.map(listingOf).join('')).digest('hex'));
     const isCurrent =
       [stampOf(name), ...outputs.map(at)].every((path) => existsSync(path)) &&

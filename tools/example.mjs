@@ -1,5 +1,6 @@
 // `npm run example [-- DIRECTORY]`: builds detcd and runs the first test of docs/tutorials/test-your-service.md.
-// The files go to runs/example by default, where the user can edit and rerun them.
+// The files go to runs/example by default, where the user can edit and rerun them. Another directory must be able
+// to import detcd, etcd3 and vitest.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { build } from './build_targets.mjs';

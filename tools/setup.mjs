@@ -6,12 +6,12 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const nodeVersionMin = [20, 19];
 
+/** The build needs `require` of ES modules, which Node 21 and early versions of 22 lack. */
 export function requireNode() {
-  const [major, minor] = process.versions.node.split('.').map(Number);
-  if (major > nodeVersionMin[0] || (major === nodeVersionMin[0] && minor >= nodeVersionMin[1])) return;
-  fail(`detcd needs Node.js ${nodeVersionMin.join('.')} or later; this is ${process.versions.node}.`);
+  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
+  if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return;
+  fail(`detcd needs Node.js 20 (from 20.19), or 22.12 or later; this is ${process.versions.node}.`);
 }
 
 export function fail(message) {
@@ -38,7 +38,19 @@ export function install(folder = root) {
   const installed = join(folder, 'node_modules', '.package-lock.json');
   if (existsSync(installed) && statSync(installed).mtimeMs >= statSync(wanted).mtimeMs) return;
   process.stderr.write('installing dependencies (npm ci) ...\n');
-  npm(['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], folder);
+  // The first two flags override NODE_ENV=production, and the settings of an outer `npm pack --dry-run`.
+  npm(
+    [
+      'ci',
+      '--include=dev',
+      '--dry-run=false',
+      '--ignore-scripts',
+      '--no-audit',
+      '--no-fund',
+      '--loglevel=error',
+    ],
+    folder,
+  );
 }
 
 export const bin = (name) =>

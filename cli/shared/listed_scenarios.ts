@@ -3,6 +3,7 @@ import { modelScenarios } from '../../scenarios/models/index.ts';
 import { groupOf } from '../../scenarios/groups.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
+import { leaderFailover } from '../../scenarios/leader_failover.ts';
 
 interface ListedScenario {
   readonly name: string;
@@ -20,20 +21,22 @@ interface ListedScenario {
  * The built-in scenarios as `detcd list` shows them. `tools/program.vite.config.mjs` evaluates this module at
  * build time and bundles only the data, because importing the scenarios would load the simulator.
  */
-export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...modelScenarios].map(
-  (scenario) => {
-    const { name, description, clients, durationMs, sometimes } = scenario;
-    const members = layoutOf(scenario).primary.members.length;
-    const notOnUpstream = whyNotOnUpstream(scenario);
-    return {
-      name,
-      group: groupOf(name),
-      description,
-      members,
-      clients,
-      durationMs,
-      sometimes: sometimes.map(({ goal }) => goal),
-      ...(notOnUpstream !== null && { notOnUpstream }),
-    };
-  },
-);
+export const listedScenarios: readonly ListedScenario[] = [
+  leaderFailover,
+  ...catalogue,
+  ...modelScenarios,
+].map((scenario) => {
+  const { name, description, clients, durationMs, sometimes } = scenario;
+  const members = layoutOf(scenario).primary.members.length;
+  const notOnUpstream = whyNotOnUpstream(scenario);
+  return {
+    name,
+    group: groupOf(name),
+    description,
+    members,
+    clients,
+    durationMs,
+    sometimes: sometimes.map(({ goal }) => goal),
+    ...(notOnUpstream !== null && { notOnUpstream }),
+  };
+});

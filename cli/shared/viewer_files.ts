@@ -3,7 +3,8 @@ import { readFile } from 'node:fs/promises';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildIfMissing, packageRoot } from '../../core/host/package_root.ts';
+import { buildIfMissing } from '../../sim/files/build_on_demand.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 
 /** Returns the directory of the viewer's files. In a clone, the first call builds them. */
 export function viewerFolder(): string {

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -16,17 +15,6 @@ function findPackageRoot(folder: URL): URL {
   const parent = new URL('..', folder);
   if (parent.href === folder.href) throw new Error(`no package.json above ${fileURLToPath(import.meta.url)}`);
   return findPackageRoot(parent);
-}
-
-/**
- * In a clone of detcd's repository, builds a target of tools/build_targets.mjs unless it is built already. This
- * lets `npm start` print its verdict before it builds the viewer. The build reports its progress and its errors
- * on stderr. An installed package is complete and has no build script, so there this does nothing.
- */
-export function buildIfMissing(target: 'report' | 'viewer' | 'fleet'): void {
-  const script = fileURLToPath(new URL('tools/build.mjs', packageRoot));
-  if (existsSync(script) && !existsSync(new URL(`dist/stamps/${target}`, packageRoot)))
-    spawnSync(thread.execPath, [script, target], { stdio: ['ignore', 2, 2] });
 }
 
 /**

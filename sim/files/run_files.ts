@@ -3,11 +3,12 @@
  * HTML report.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { buildIfMissing, packageRoot } from '../../core/host/package_root.ts';
+import { buildIfMissing } from './build_on_demand.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
 import { JsonLinesReader } from '../trace/json_lines.ts';
 import { failureReason } from './errors.ts';
@@ -45,12 +46,15 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
     const bytes = gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
     const trace = join(directory, traceFileName);
     writeFileSync(trace, bytes);
+    const report = join(directory, reportFileName);
+    // If no new report can be written, that of an earlier run must not stay beside the new trace.
+    rmSync(report, { force: true });
     const page = reportPage(bytes);
     if (page === null) return { trace, report: null };
-    const report = join(directory, reportFileName);
     writeFileSync(report, page);
     return { trace, report };
   } catch (error) {
+    if (error instanceof UsageError) throw error;
     throw new UsageError(`--out ${directory}: can't write there: ${failureReason(error)}`);
   }
 }

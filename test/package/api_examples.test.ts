@@ -59,7 +59,7 @@ function typeCheck(project: string, examples: readonly Example[]): ReturnType<ty
 it('every entry point has an example', () => {
   const { exports } = JSON.parse(readFileSync(join(equipped(), 'node_modules/detcd/package.json'), 'utf8'));
   const modules = Object.keys(exports).flatMap((path) =>
-    path.endsWith('.json') ? [] : `detcd${path.slice(1)}`,
+    exports[path].types === undefined ? [] : `detcd${path.slice(1)}`,
   );
   expect(Object.keys(entryPoints).sort()).toEqual(modules.sort());
   expect(entryPointsWithout(installedExamples())).toEqual([]);

@@ -108,6 +108,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run compatibility': 'tools/test_full.mjs runs it',
   'npm run node-suite': 'tools/test_full.mjs runs it',
   'npm run site': 'site.test.ts runs it',
+  'npm run build && npm pack': 'installed.ts packs it, which builds it',
   'npm pack': 'installed.ts runs it',
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm run fuzz -- large': 'the fuzz tier runs every target',

@@ -43,6 +43,15 @@ describe('installed alone', () => {
     });
   });
 
+  it('rejects a fleet that has no detcd beside it', async () => {
+    const project = join(alone(), '../lone-fleet');
+    write(project, { 'node_modules/@detcd/fleet/package.json': JSON.stringify({ version }) });
+    expect(await sh(`node ${alone()}/node_modules/.bin/detcd fleet status`, project)).toEqual({
+      code: 2,
+      output: expect.stringContaining('no detcd beside it'),
+    });
+  });
+
   // The limit leaves room for the growth of dependencies. It catches a heavy new one, or sources in the maps.
   it('takes less than 70 MB with its dependencies', () => {
     expect(bytesBelow(join(alone(), 'node_modules'))).toBeLessThan(70e6);
@@ -134,6 +143,7 @@ simTest('an invoice is charged once', {
  */
 const invoiceWorker = `import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
+import { version } from '../../core/version.ts';
 
 process.on('uncaughtException', () => process.exit(1));
 const etcd = new Etcd3({ hosts: process.env.ETCD ?? '' });

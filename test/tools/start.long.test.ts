@@ -35,7 +35,7 @@ async function stepsOf(command: string): Promise<string[]> {
 const report = (): string => join(clone, 'runs/leader-failover-1/report.html');
 
 it('prints the verdict before it builds the viewer, and builds nothing else', async () => {
-  expect(await stepsOf('npm start')).toEqual([
+  expect(await stepsOf('NODE_ENV=production npm start')).toEqual([
     'installing dependencies',
     'building detcd',
     'PASSED',
@@ -69,6 +69,28 @@ it('names the file of a syntax error, and recovers once it is fixed', async () =
   expect(await sh('npm start', clone)).toEqual({ code: 2, output: expect.stringContaining('cli/main.ts') });
   writeFileSync(path, text);
   expect(await stepsOf('npx detcd run leader-failover')).toEqual(['building detcd', 'PASSED']);
+});
+
+it('fails, and removes the old report, if the viewer does not build', async () => {
+  const path = join(clone, 'viz/page/app.ts');
+  const text = readFileSync(path, 'utf8');
+  writeFileSync(path, `${text}const = 1;\n`);
+  expect(await sh('npm start', clone)).toEqual({
+    code: 2,
+    output: expect.stringContaining("can't build the report"),
+  });
+  expect(existsSync(report())).toBe(false);
+  writeFileSync(path, text);
+  expect(await stepsOf('npm start')).toEqual(['PASSED', "building the report's viewer"]);
+});
+
+it('builds again what was deleted', async () => {
+  for (const name of ['program', 'viz']) rmSync(join(clone, 'dist', name), { recursive: true });
+  expect(await stepsOf('npx detcd run leader-failover')).toEqual([
+    'building detcd',
+    'PASSED',
+    "building the report's viewer",
+  ]);
 });
 
 it('builds once if two commands start together, even after a build was killed', async () => {
