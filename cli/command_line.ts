@@ -24,119 +24,134 @@ interface CommandEntry {
   readonly load: () => Promise<Definition>;
 }
 
-/** All commands, in the order in which `detcd --help` shows them. */
-export const commands: readonly CommandEntry[] = [
-  {
-    name: 'list',
-    summary: 'list the built-in scenarios',
-    load: async () => (await import('./commands/list.ts')).defineList,
-  },
-  {
-    name: 'run',
-    summary: 'run a scenario, check it, and write its trace and report',
-    load: async () => (await import('./commands/run.ts')).defineRun,
-  },
-  {
-    name: 'view',
-    summary: 'open the viewer: lessons, a live cluster, a trace, or your own scenario',
-    load: async () => (await import('./commands/view.ts')).defineView,
-  },
-  {
-    name: 'replay',
-    summary: 'replay a trace and compare the result with it',
-    load: async () => (await import('./commands/replay.ts')).defineReplay,
-  },
-  {
-    name: 'shrink',
-    summary: 'reduce a failing run to the faults that reproduce its violation',
-    load: async () => (await import('./commands/shrink.ts')).defineShrink,
-  },
-  {
-    name: 'fork',
-    summary: 'continue a run from any virtual time with different faults',
-    load: async () => (await import('./commands/fork.ts')).defineFork,
-  },
-  {
-    name: 'explore',
-    summary: 'search systematically: all event orders of a small cluster, or coverage-guided runs',
-    load: async () => (await import('./commands/explore.ts')).defineExplore,
-  },
-  {
-    name: 'crash-points',
-    summary: 'try each fault at each I/O boundary of a short scenario',
-    load: async () => (await import('./commands/crash_points.ts')).defineCrashPoints,
-  },
-  {
-    name: 'swarm',
-    summary: 'run many seeds on all cores and group the failures',
-    load: async () => (await import('./commands/swarm.ts')).defineSwarm,
-  },
-  {
-    name: 'report',
-    summary: "summarize a swarm's results as a table or as HTML",
-    load: async () => (await import('./commands/swarm.ts')).defineReport,
-  },
-  {
-    name: 'fleet',
-    summary: 'run seeds continuously on many machines, coordinated through Postgres',
-    load: async () => (await import('./commands/fleet.ts')).loadFleet(),
-  },
-  {
-    name: 'bugs',
-    summary: 'list, reproduce and search for known etcd bugs',
-    load: async () => (await import('./commands/bugs.ts')).defineBugs,
-  },
-  {
-    name: 'compare',
-    summary: 'inject the same fault into several systems and compare them',
-    load: async () => (await import('./commands/compare.ts')).defineCompare,
-  },
-  {
-    name: 'diff',
-    summary: 'find the first event at which two runs differ',
-    load: async () => (await import('./commands/diff.ts')).defineDiff,
-  },
-  {
-    name: 'convert',
-    summary: "convert a trace to JSON lines, Perfetto's format or HTML",
-    load: async () => (await import('./commands/convert.ts')).defineConvert,
-  },
-  {
-    name: 'check',
-    summary: 'check recorded histories, or check that a scenario is deterministic',
-    load: async () => (await import('./commands/check.ts')).defineCheck,
-  },
-  {
-    name: 'dump-logs',
-    summary: 'print the WAL of a detcd or etcd data directory',
-    load: async () => (await import('./commands/dump_logs.ts')).defineDumpLogs,
-  },
-  {
-    name: 'dump-db',
-    summary: 'print the backend database of a detcd or etcd data directory',
-    load: async () => (await import('./commands/dump_db.ts')).defineDumpDb,
-  },
-  {
-    name: 'export',
-    summary: "write a simulated member's data directory as of a virtual time",
-    load: async () => (await import('./commands/export.ts')).defineExport,
-  },
-  {
-    name: 'import',
-    summary: 'run a scenario on existing detcd or etcd data directories',
-    load: async () => (await import('./commands/import.ts')).defineImport,
-  },
-  {
-    name: 'serve',
-    summary: 'run a member as a real server, with gRPC and HTTP endpoints',
-    load: async () => (await import('./commands/serve.ts')).defineServe,
-  },
-  {
-    name: 'ctl',
-    summary: 'an etcdctl-compatible client for detcd and etcd',
-    load: async () => (await import('./commands/serve.ts')).defineCtl,
-  },
-];
+/** The commands under their headings, in the order in which `detcd --help` shows them. */
+const groups: Readonly<Record<string, readonly CommandEntry[]>> = {
+  'Run a scenario': [
+    {
+      name: 'list',
+      summary: 'list the built-in scenarios',
+      load: async () => (await import('./commands/list.ts')).defineList,
+    },
+    {
+      name: 'run',
+      summary: 'run a scenario, check it, and write its trace and report',
+      load: async () => (await import('./commands/run.ts')).defineRun,
+    },
+    {
+      name: 'view',
+      summary: 'open the viewer: lessons, a live cluster, a trace, or your own scenario',
+      load: async () => (await import('./commands/view.ts')).defineView,
+    },
+  ],
+  'Search for failures': [
+    {
+      name: 'swarm',
+      summary: 'run many seeds on all cores and group the failures',
+      load: async () => (await import('./commands/swarm.ts')).defineSwarm,
+    },
+    {
+      name: 'report',
+      summary: "summarize a swarm's results as a table or as HTML",
+      load: async () => (await import('./commands/swarm.ts')).defineReport,
+    },
+    {
+      name: 'crash-points',
+      summary: 'try each fault at each I/O boundary of a short scenario',
+      load: async () => (await import('./commands/crash_points.ts')).defineCrashPoints,
+    },
+    {
+      name: 'explore',
+      summary: 'search systematically: all event orders of a small cluster, or coverage-guided runs',
+      load: async () => (await import('./commands/explore.ts')).defineExplore,
+    },
+    {
+      name: 'fleet',
+      summary: 'run seeds continuously on many machines, coordinated through Postgres',
+      load: async () => (await import('./commands/fleet.ts')).loadFleet(),
+    },
+  ],
+  'Understand a failure': [
+    {
+      name: 'replay',
+      summary: 'replay a trace and compare the result with it',
+      load: async () => (await import('./commands/replay.ts')).defineReplay,
+    },
+    {
+      name: 'shrink',
+      summary: 'reduce a failing run to the faults that reproduce its violation',
+      load: async () => (await import('./commands/shrink.ts')).defineShrink,
+    },
+    {
+      name: 'fork',
+      summary: 'continue a run from any virtual time with different faults',
+      load: async () => (await import('./commands/fork.ts')).defineFork,
+    },
+    {
+      name: 'diff',
+      summary: 'find the first event at which two runs differ',
+      load: async () => (await import('./commands/diff.ts')).defineDiff,
+    },
+    {
+      name: 'convert',
+      summary: "convert a trace to JSON lines, Perfetto's format or HTML",
+      load: async () => (await import('./commands/convert.ts')).defineConvert,
+    },
+    {
+      name: 'check',
+      summary: 'check recorded histories, or check that a scenario is deterministic',
+      load: async () => (await import('./commands/check.ts')).defineCheck,
+    },
+  ],
+  'Learn from known bugs and other systems': [
+    {
+      name: 'bugs',
+      summary: 'list, reproduce and search for known etcd bugs',
+      load: async () => (await import('./commands/bugs.ts')).defineBugs,
+    },
+    {
+      name: 'compare',
+      summary: 'inject the same fault into several systems and compare them',
+      load: async () => (await import('./commands/compare.ts')).defineCompare,
+    },
+  ],
+  "Work with etcd's data directories": [
+    {
+      name: 'dump-logs',
+      summary: 'print the WAL of a detcd or etcd data directory',
+      load: async () => (await import('./commands/dump_logs.ts')).defineDumpLogs,
+    },
+    {
+      name: 'dump-db',
+      summary: 'print the backend database of a detcd or etcd data directory',
+      load: async () => (await import('./commands/dump_db.ts')).defineDumpDb,
+    },
+    {
+      name: 'export',
+      summary: "write a simulated member's data directory as of a virtual time",
+      load: async () => (await import('./commands/export.ts')).defineExport,
+    },
+    {
+      name: 'import',
+      summary: 'run a scenario on existing detcd or etcd data directories',
+      load: async () => (await import('./commands/import.ts')).defineImport,
+    },
+  ],
+  'Run a real server': [
+    {
+      name: 'serve',
+      summary: 'run a member as a real server, with gRPC and HTTP endpoints',
+      load: async () => (await import('./commands/serve.ts')).defineServe,
+    },
+    {
+      name: 'ctl',
+      summary: 'an etcdctl-compatible client for detcd and etcd',
+      load: async () => (await import('./commands/serve.ts')).defineCtl,
+    },
+  ],
+};
+
+/** All commands. */
+export const commands: readonly CommandEntry[] = Object.values(groups).flat();
 
 /** Runs one command line and returns the exit code. */
 export async function runCommandLine(args: readonly string[]): Promise<number> {
@@ -152,6 +167,8 @@ export function runLoaded(
   const program = new CliCommand('detcd')
     .description(`detcd ${version}: a deterministic simulator for distributed systems`)
     .version(version, '--version')
+    .commandsGroup('Get help:')
+    .helpCommand(true)
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({
@@ -164,15 +181,17 @@ export function runLoaded(
     .showHelpAfterError('`detcd --help` lists the commands.')
     .addHelpText(
       'after',
-      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-isolated --seed 7',
+      '\nExit codes: 0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE\n\nTry: detcd run leader-failover',
     );
-  for (const { name, summary } of commands) {
-    const command = program
-      .command(name)
-      .summary(summary)
-      .showHelpAfterError(`\`detcd ${name} --help\` shows the usage.`);
-    definitions[name]?.(command);
-  }
+  for (const [heading, entries] of Object.entries(groups))
+    for (const { name, summary } of entries) {
+      const command = program
+        .command(name)
+        .helpGroup(`${heading}:`)
+        .summary(summary)
+        .showHelpAfterError(`\`detcd ${name} --help\` shows the usage.`);
+      definitions[name]?.(command);
+    }
   try {
     const code = program.execute(args);
     return typeof code === 'number' ? code : code.catch(reportError);

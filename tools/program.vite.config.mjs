@@ -18,6 +18,7 @@ const program = {
   hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
   browser: at('sim/api/browser.ts'),
+  extend: at('sim/api/extend.ts'),
   checkers: at('sim/api/checkers.ts'),
   vitest: at('sim/api/vitest.ts'),
   library: at('sim/api/library.ts'),

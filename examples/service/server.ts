@@ -1,4 +1,4 @@
-import type { Process, Runtime } from 'detcd';
+import type { Process, Runtime } from 'detcd/extend';
 
 /** Which keys survive a rotation. `last-two` is the bug: a session can outlive two rotations. */
 export type Retention = 'last-two' | 'while-in-use';

@@ -1,4 +1,5 @@
-import { defineFault, field, type Finding, msg, type Service, type SpawnedProcess } from 'detcd';
+import { type Finding } from 'detcd';
+import { defineFault, field, msg, type Service, type SpawnedProcess } from 'detcd/extend';
 import { type Retention, type Server, serverRuntime } from './server.ts';
 
 export const rotateKey = defineFault({

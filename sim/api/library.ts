@@ -36,13 +36,12 @@ import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatExplanation, formatMarkdown } from '../report/explanation_text.ts';
 import type { Explanation } from '../trace/explanation.ts';
 
-export { go, type GoMachine, type GoOptions, type GoService, type PerMachine } from '../runtimes/go/go.ts';
+export { go, type GoMachine, type GoOptions } from '../runtimes/go/go.ts';
 export { hasGo } from '../runtimes/go/toolchain.ts';
 export type { AsyncClient, OperationSignal } from '../runtimes/node/async_client.ts';
-export { node, type NodeOptions, type NodeService } from '../runtimes/node/node.ts';
+export { node, type NodeOptions } from '../runtimes/node/node.ts';
 export { nodeWorkload, type NodeWorkloadOptions } from '../runtimes/node/workload.ts';
 export type { SqlParameter, SqlRow } from '../services/postgres/client.ts';
-export type { PostgresVerbs } from '../services/postgres/faults.ts';
 export type { PostgresState, QueryOptions } from '../services/postgres/queries.ts';
 export type { PostgresSettings } from '../services/postgres/server.ts';
 export { postgres, type PostgresOptions } from '../services/postgres/service.ts';

@@ -80,7 +80,7 @@ const definitionSchema = z.strictObject({
  * UsageError for an invalid definition.
  *
  * @example
- * import { defineFault, field } from 'detcd';
+ * import { defineFault, field } from 'detcd/extend';
  *
  * // List it in the service's `faults`, and give the service's instance `faultContext: caches`.
  * // A nemesis then calls `nemesis.inject(evict, { machine: 'cache-2' })`.

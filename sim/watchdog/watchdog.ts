@@ -19,7 +19,7 @@ const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
   property: (seconds) =>
     `a property or a model has not returned for ${seconds} s. No time passes within one, so it cannot wait.`,
   check: (seconds) =>
-    `\`check\` has not returned for ${seconds} s. No time passes within it: to wait, use \`eventually\`. If it is only slow, wrap its body in withoutWatchdog.`,
+    `\`check\` has not returned for ${seconds} s. No time passes within it: to wait, use \`eventually\`. If it is only slow, wrap its body in withoutWatchdog from detcd/extend.`,
 };
 
 const hookName = Symbol.for('detcd: describe the loop');

@@ -153,7 +153,7 @@ export class TcpNetwork {
  * The sockets of one process. They are closed when it ends.
  *
  * @example
- * import { type ProcessHost, TcpStream } from 'detcd';
+ * import { type ProcessHost, TcpStream } from 'detcd/extend';
  *
  * export function serveEcho(host: ProcessHost): void {
  *   host.tcp.listen(7, (socket) => {

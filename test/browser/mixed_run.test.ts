@@ -18,7 +18,8 @@ setTimeout(() => { throw new Error('out of invoices'); }, 4000);
  * Returns the source of a scenario file that combines etcd, the given services, a callback protocol that the
  * clients use, and a service with a custom fault.
  */
-const mixed = (services: string): string => `import { callback, defineFault, etcd, field, node } from 'detcd';
+const mixed = (services: string): string => `import { callback, etcd, node } from 'detcd';
+import { defineFault, field } from 'detcd/extend';
 const evict = defineFault({
   kind: 'evict',
   fields: { machine: field.machine },

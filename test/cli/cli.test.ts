@@ -33,6 +33,13 @@ describe('detcd', () => {
     expect(detcd('--version').out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
 
+  it('groups its commands by purpose', () => {
+    const { out } = detcdHere('--help');
+    expect(out).toMatch(/^Search for failures:\n {2}swarm /m);
+    expect(out).toMatch(/^Run a real server:\n {2}serve .*\n(?: {3,}.*\n)* {2}ctl /m);
+    expect(out).not.toContain('Commands:');
+  });
+
   it('lists at least six scenarios, as text and as JSON', () => {
     const names = (JSON.parse(detcdHere('list', '--json').out) as { name: string }[]).map(({ name }) => name);
     expect(names.length).toBeGreaterThanOrEqual(6);

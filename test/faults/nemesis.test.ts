@@ -1,15 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import {
   callback,
-  defineFault,
   etcd,
   type EtcdNemesis,
-  field,
   type NemesisOptions,
   type Scenario,
-  type Service,
   UsageError,
 } from '../../sim/api/browser.ts';
+import { defineFault, field, type Service } from '../../sim/api/extend.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';

@@ -6,7 +6,8 @@ import { equipped, sh, write } from './installed.ts';
 
 /** The functions that a user starts from, by the module that exports them. */
 const entryPoints = {
-  detcd: 'scenario run replay shrink simTest etcd redis node callback defaultNemesis defineFault unique',
+  detcd: 'scenario run replay shrink simTest etcd redis node callback defaultNemesis unique',
+  'detcd/extend': 'defineFault',
   'detcd/vitest': 'simTest',
   'detcd/checkers': 'checkRecording checkStream checkAgainstModel checkIsolation calls streamedCalls',
   'detcd/scenario': 'findScenario registers etcdTraffic kubernetesTraffic multiKeyTxns v2Traffic',

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { version } from '../../core/version.ts';
 import { bytesBelow } from '../bench/sizes.ts';
 import { alone, equipped, Job, sh, typeScriptProject, write } from './installed.ts';
 
@@ -143,7 +144,6 @@ simTest('an invoice is charged once', {
  */
 const invoiceWorker = `import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { version } from '../../core/version.ts';
 
 process.on('uncaughtException', () => process.exit(1));
 const etcd = new Etcd3({ hosts: process.env.ETCD ?? '' });

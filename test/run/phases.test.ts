@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { callback, type Machine, run, type Service } from '../../sim/api/library.ts';
+import { callback, type Machine, run } from '../../sim/api/library.ts';
+import { type Service } from '../../sim/api/extend.ts';
 
 const noFaults = { faults: [] };
 const idsOf = ({ violations }: ReturnType<typeof run>): string[] => violations.map(({ id }) => id);

@@ -7,9 +7,9 @@ import {
   run,
   scenario,
   shrink,
-  type StubFault,
   unique,
 } from '../../sim/api/library.ts';
+import { type StubFault } from '../../sim/api/extend.ts';
 import { parseRequest } from '../../sim/services/http_stub/wire.ts';
 import { simulated } from '../runtimes/node/project.ts';
 import { itLong } from '../runs.ts';

@@ -22,7 +22,7 @@ const nodeOnly = [
   'sim/api/',
 ];
 /** The files in those directories that the viewer's worker runs as part of a simulation. */
-const alsoPure = ['sim/api/browser.ts', 'sim/load/scenario_schema.ts'];
+const alsoPure = ['sim/api/browser.ts', 'sim/api/extend.ts', 'sim/load/scenario_schema.ts'];
 const isDeterministic = (source: Source): boolean =>
   isUnder(source, 'core/', 'sim/', 'scenarios/') &&
   (alsoPure.includes(source.path) || !isUnder(source, ...nodeOnly));

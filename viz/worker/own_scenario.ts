@@ -5,6 +5,7 @@
  */
 import * as workloads from '../../scenarios/api.ts';
 import * as checkers from '../../sim/api/checkers.ts';
+import * as extend from '../../sim/api/extend.ts';
 import * as library from '../../sim/api/browser.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { CompleteScenario, Scenario } from '../../sim/run/scenario/scenario.ts';
@@ -16,6 +17,7 @@ interface OwnModule {
 
 const entryPoints: Readonly<Record<string, unknown>> = {
   detcd: library,
+  'detcd/extend': extend,
   'detcd/scenario': workloads,
   'detcd/checkers': checkers,
 };

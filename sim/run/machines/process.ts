@@ -34,7 +34,7 @@ import { type World, WorldEvent } from '../world/world.ts';
  * Executes one kind of code as a process.
  *
  * @example
- * import type { Runtime } from 'detcd';
+ * import type { Runtime } from 'detcd/extend';
  *
  * export const ticker: Runtime = {
  *   name: 'ticker',

@@ -25,7 +25,7 @@ import type { StructuredMessage } from '../../base/message.ts';
  * type of its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
  *
  * @example
- * import type { Runtime, Service } from 'detcd';
+ * import type { Runtime, Service } from 'detcd/extend';
  *
  * const idle: Runtime = { name: 'idle', start: () => ({}) };
  * export const idlers: Service = {

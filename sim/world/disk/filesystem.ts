@@ -119,7 +119,7 @@ const sizeOf = (file: VirtualFile): number => inodeOf(file).lowerFile?.size ?? f
  * their meaning.
  *
  * @example
- * import type { ProcessHost } from 'detcd';
+ * import type { ProcessHost } from 'detcd/extend';
  *
  * export function appendDurably(host: ProcessHost, bytes: Uint8Array): void {
  *   const descriptor = host.files.open('/data/log', { write: true, create: true, append: true });

@@ -1,15 +1,8 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
-import {
-  callback,
-  type CallbackService,
-  type Machine,
-  type Program,
-  refused,
-  type Scenario,
-  verbatim,
-} from '../../../sim/api/browser.ts';
+import { callback, type Machine, type Program, refused, type Scenario } from '../../../sim/api/browser.ts';
+import { type CallbackService, verbatim } from '../../../sim/api/extend.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';

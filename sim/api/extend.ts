@@ -1,0 +1,136 @@
+/**
+ * `detcd/extend`: the interfaces for new services, runtimes, faults and views (docs/how-to/extend.md), and the
+ * types that the signatures of `detcd` mention but that a test rarely names.
+ *
+ * This entry point is unstable: it exposes the simulator's world, and can change in a minor release. It needs no
+ * Node, so browsers can load it.
+ */
+export type { BugId } from '../../core/bugs.ts';
+export type { AutoCompaction } from '../../core/limits.ts';
+export type { DiskErrorCode, LogLevel, Random, Token } from '../../core/ports.ts';
+export type { MessageTypeName } from '../../core/raft/message_names.ts';
+export { type MessageField, msg, type StructuredMessage, verbatim } from '../base/message.ts';
+export type { FieldPath } from '../base/usage_error.ts';
+export type { AnyOf } from '../checkers/linearizability/model.ts';
+export { type CustomFault, defineFault, type FaultDefinition } from '../faults/define.ts';
+export type { BitRotOptions } from '../faults/disk.ts';
+export type {
+  AnyFaultType,
+  DiskPolicy,
+  NameOf,
+  DrawOptions,
+  ReplicaDamage,
+  DiskView,
+} from '../faults/fault.ts';
+export {
+  field,
+  type Fields,
+  type MachineList,
+  type MachineRef,
+  type ValuesOf,
+  type MachineField,
+  type FieldTypes,
+  type InputsOf,
+} from '../faults/fields.ts';
+export type { GroupView, RandomFault } from '../faults/nemesis.ts';
+export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../faults/network.ts';
+export type { PreemptOptions } from '../faults/preemption.ts';
+export type { FaultAction } from '../faults/schedule.ts';
+export type { FaultTrigger } from '../faults/trigger.ts';
+export type { DefaultMachines } from '../load/scenario_schema.ts';
+export { ProgramError } from '../run/machines/datagrams.ts';
+export type { FaultHooks } from '../run/machines/fault_injector.ts';
+export { VirtualMachine } from '../run/machines/machine.ts';
+export type { NodeStatus, Process, Runtime } from '../run/machines/process.ts';
+export { ProcessHost, withoutWatchdog } from '../run/machines/process.ts';
+export type { SpawnedProcess, SpawnOptions } from '../run/machines/process_machine.ts';
+export type { CombinedService, Parts } from '../run/scenario/deployment.ts';
+export type {
+  ClientOf,
+  CompleteScenario,
+  Goal,
+  HistoryModel,
+  NemesisOf,
+  WithInput,
+  WorkloadRecord,
+} from '../run/scenario/scenario.ts';
+export type { CallDescription, MessageDescription } from '../run/scenario/service.ts';
+export type {
+  AnyService,
+  CheckReport,
+  Invariant,
+  Service,
+  ServiceContext,
+  ServiceInstance,
+} from '../run/scenario/service.ts';
+export type { ClientPool, WorkloadPhase } from '../run/workload/clients.ts';
+export type { ArbitraryValue, InputArbitrary } from '../run/workload/input.ts';
+export type { WorkloadProgram } from '../run/workload/workload_program.ts';
+export type { ClientNote } from '../run/world/logs.ts';
+export type { MachineGroup, World } from '../run/world/world.ts';
+export type { CallbackService } from '../runtimes/callback/callback.ts';
+export type { GoService, PerMachine } from '../runtimes/go/go.ts';
+export type { NodeService } from '../runtimes/node/node.ts';
+export type { EtcdVerbs } from '../services/etcd/cluster/nemesis.ts';
+export type { ClientCall } from '../services/etcd/faults/client.ts';
+export type { ClusterRequest } from '../services/etcd/faults/context.ts';
+export type { StubFault } from '../services/http_stub/faults.ts';
+export type { HttpStubVerbs } from '../services/http_stub/service.ts';
+export type { PostgresVerbs } from '../services/postgres/faults.ts';
+export type {
+  AlignedRow,
+  ExplainedFault,
+  ExplanationColumn,
+  FaultStep,
+  FaultWindow,
+  LocalStep,
+  MessageFate,
+  MessageStep,
+  PassingRun,
+  Payload,
+  SourceExcerpt,
+  Step,
+  StepBase,
+  ViolationStep,
+} from '../trace/explanation.ts';
+export type {
+  CopyView,
+  Countdown,
+  HistoryView,
+  LeaseView,
+  LogEntryView,
+  LogView,
+  MachineView,
+  QuotaView,
+  RangeView,
+  Suspicion,
+  VoteCount,
+  WatchView,
+} from '../trace/machine_view.ts';
+export type { Knobs } from '../trace/run_info.ts';
+export type {
+  Property,
+  PropertyReport,
+  SourceFile,
+  SourceLine,
+  SourceLocation,
+  ViolationContext,
+} from '../trace/violation.ts';
+export type { Boundary, BoundaryKind } from '../world/boundaries.ts';
+export type {
+  CrashMode,
+  DiskFaultSettings,
+  DiskFaults,
+  DamageKind,
+  DiskLatency,
+} from '../world/disk/faults.ts';
+export type { FileStatus, FileSystem, OpenOptions } from '../world/disk/filesystem.ts';
+export type { FileErrorCode, FileType, FileWatcher, FileAttributes } from '../world/disk/inodes.ts';
+export type { RecordLock } from '../world/disk/record_locks.ts';
+export type { Dns, DnsMode, Lookup, Resolver } from '../world/dns.ts';
+export type { BindOptions, SocketAddress } from '../world/ports.ts';
+export type { CallRules, ScriptWait } from '../world/script.ts';
+export type { TcpListener, TcpSockets } from '../world/tcp.ts';
+export type { Segmentation } from '../world/tcp_segment.ts';
+export type { KeepAlive, TcpErrorCode, TcpSocket } from '../world/tcp_socket.ts';
+export { type TcpHandler, TcpStream } from '../world/tcp_stream.ts';
