@@ -145,17 +145,17 @@ class RunningTest {
     const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
     const scenarioFile = (this.scenarioFile =
       file === undefined ? undefined : findScenarioFile(file, testPath));
+    this.corpusFile = corpusPath(testPath);
+    this.corpus = readCorpus(this.corpusFile);
+    const storedSeeds = entriesOf(this.corpus, context.fullName).map(seedOf);
+    // A part of the seeds need not find a known bug.
+    this.seeds = seedsOfTest(storedSeeds, from, seeds, finds === undefined);
     // Jest's `require` cannot load ES modules, which a reload needs.
     const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
     this.scenario =
       loadedFile === undefined
         ? loader.loadObject(given, scenarioFile ?? testPath, this.address)
         : loader.load(loadedFile);
-    this.corpusFile = corpusPath(testPath);
-    this.corpus = readCorpus(this.corpusFile);
-    const storedSeeds = entriesOf(this.corpus, context.fullName).map(seedOf);
-    // A part of the seeds need not find a known bug.
-    this.seeds = seedsOfTest(storedSeeds, from, seeds, finds === undefined);
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const isSingle = options.jobs === 1 || isDebugging();
     this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
