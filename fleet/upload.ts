@@ -56,7 +56,10 @@ const secretContents = [
 /** The first line of swarm results, or of a trace in JSON Lines format. */
 const outputContent = /^\{"(?:kind|format)":"detcd (?:swarm|trace)/;
 
-/** What editors and people add to the name of a copy: `#a#`, `.#a`, `a~`, `a.old`, `a.bak.1`. */
+/**
+ * Matches the prefixes and suffixes that editors and people give to a backup copy: `#a#`, `.#a`, `a~`,
+ * `a.old`, `a.bak.1`.
+ */
 const backupMarks =
   /(?<=^|\/)\.?#|(?:[~#]|[._-](?:bak|backup|old|orig|save|copy|tmp|sw[op])\d*|\.~?\d+)+(?=\/|$)/gi;
 

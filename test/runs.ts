@@ -1,4 +1,4 @@
-/** How much each tier tests: a little in `npm test`, and everything in `npm run test:long`. */
+/** Scales the tests by tier: a little in `npm test`, and everything in `npm run test:long`. */
 import { it } from 'vitest';
 
 /** The number of cases for every property test, if the user has set one. */

@@ -221,7 +221,7 @@ interface CheckedHistory extends Omit<CheckedFile, 'timeline'> {
 
 interface InvalidFile {
   readonly file: string;
-  /** Why the file cannot be checked. The message names the file. */
+  /** The reason why the file cannot be checked. The message names the file. */
   readonly error: string;
 }
 

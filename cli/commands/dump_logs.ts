@@ -64,7 +64,7 @@ function read<Result>(work: () => Result): Result {
   }
 }
 
-/** Which entries to show. */
+/** The filter that selects the entries to show. */
 interface Selection {
   readonly from: number;
   readonly limit: number;

@@ -87,7 +87,7 @@ export function argumentBytes(text: string): ByteString {
 
 interface Unquoted {
   readonly bytes: ByteString;
-  /** What follows the closing quote. */
+  /** The text after the closing quote. */
   readonly rest: string;
 }
 

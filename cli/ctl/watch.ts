@@ -29,7 +29,7 @@ const flags = [
   int64Flag('rev', 'start at this revision; 0: the next one'),
 ];
 
-/** What to watch, and a program that is run for every event. */
+/** The options of a watch, and a program that is run for every event. */
 interface WatchSpec {
   readonly options: WatchOptions;
   readonly program: readonly string[];

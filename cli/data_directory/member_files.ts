@@ -90,7 +90,7 @@ export interface DumpedEntry {
 interface WalDamage {
   readonly file: string;
   readonly offsetBytes: number;
-  /** What was expected and what was found. */
+  /** A description of the damage, with the expected and the actual value. */
   readonly text: string;
   /** 'repairable' means that a crash can cause this damage and opening the WAL repairs it. */
   readonly verdict: 'repairable' | 'fatal';

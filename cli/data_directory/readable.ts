@@ -102,7 +102,7 @@ export function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
-/** How to format a field's value. */
+/** The format of a field's value. */
 export type FieldFormat =
   /** Text or a byte string, quoted. */
   | 'text'
@@ -118,7 +118,7 @@ export type FieldFormat =
   | MessageFormat;
 
 /**
- * How to format each field, by field number: its name, its format and the value to print if it is absent
+ * The format of each field, by field number: its name, its format and the value to print if it is absent
  * (default: omit it).
  */
 export interface MessageFormat {

@@ -1,4 +1,7 @@
-/** What every command of `detcd` shares. It must not import the simulator, which would slow down `--help`. */
+/**
+ * The setup that all commands of `detcd` share. It must not import the simulator, which would slow down
+ * `--help`.
+ */
 import { Command, type Option } from 'commander';
 import { printOut } from '../../core/host/printing.ts';
 import { wrapped } from '../../sim/report/format.ts';

@@ -13,7 +13,7 @@ interface ListedScenario {
   readonly clients: number;
   readonly durationMs: number;
   readonly sometimes: readonly string[];
-  /** Why it does not run with `--etcd`. Absent if it does. */
+  /** The reason why it does not run with `--etcd`. Absent if it does. */
   readonly notOnUpstream?: string;
 }
 

@@ -21,7 +21,7 @@ import { printable } from '../../core/base/bytes.ts';
 import { detailsBesides, formatExplanation } from '../../sim/report/explanation_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 
-/** What a command adds to a run's report. */
+/** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {
   /** Lists every check, goal and knob. */
   readonly verbose?: boolean | undefined;

@@ -40,7 +40,7 @@ export interface FieldSpec {
   readonly type: ValueType;
   readonly repeated: boolean;
   /**
-   * How the field's absence is handled:
+   * The treatment of an absent field:
    *
    * - `required`: always present in memory, defaulting to zero.
    * - `optional`: absent in memory if it was absent on the wire.

@@ -37,7 +37,7 @@ interface Call {
   /** True if an attempt may have been applied. */
   maybeApplied: boolean;
   signIns: number;
-  /** Why the last attempt failed. */
+  /** The error message of the last attempt. */
   message: string;
   error: ErrorResponse | null;
 }
@@ -287,8 +287,8 @@ function isRepeatable(request: ClientRequest): boolean {
 }
 
 /**
- * What to do after an error response: give up, retry on another member (`elsewhere`), or retry with a new
- * auth token (`signIn`).
+ * The client's reaction to an error response: give up, retry on another member (`elsewhere`), or retry with a
+ * new auth token (`signIn`).
  */
 type RetryAction = 'giveUp' | 'elsewhere' | 'signIn';
 

@@ -9,7 +9,7 @@ import type { Log, Random } from '../ports.ts';
 import type { Storage } from './log.ts';
 
 /**
- * How the leader confirms a linearizable read (Raft thesis, 6.4.1):
+ * The method by which the leader confirms a linearizable read (Raft thesis, 6.4.1):
  *
  * - 'safe': by heartbeat responses from a majority.
  * - 'leaseBased': by its leader lease. This is correct only while clocks do not drift or pause.

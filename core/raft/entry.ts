@@ -8,7 +8,7 @@ import { type NodeId, noNode } from '../base/ids.ts';
 import { varintSize } from '../base/protobuf.ts';
 import { sharedEntries, sharedEntryBytesMax } from '../limits.ts';
 
-/** What an entry's data holds; the numbers are raftpb's. */
+/** The type of an entry's data. The numbers are raftpb's. */
 export const EntryType = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 

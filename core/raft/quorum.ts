@@ -23,7 +23,7 @@ import type { NodeId } from '../base/ids.ts';
 /** The state of a vote. 'pending' means that the outstanding votes will decide it. */
 export type VoteResult = 'pending' | 'lost' | 'won';
 
-/** How many of `count` voters make a majority. */
+/** Returns the size of a majority of `count` voters. */
 export function quorumOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }

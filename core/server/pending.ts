@@ -486,7 +486,7 @@ export class ReadQueue {
 
 // --- calls to other members
 
-/** Why a peer call was made. */
+/** The purpose of a call to a peer. */
 type CallPurpose =
   /** A forwarded client request. */
   | { readonly kind: 'invocation'; readonly invocation: Invocation }

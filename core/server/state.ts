@@ -235,7 +235,7 @@ export interface ClusterMember {
   readonly isLearner: boolean;
 }
 
-/** Why a conf change is rejected. */
+/** The reason why a conf change is rejected. */
 export type MembershipError =
   | 'idRemoved'
   | 'idExists'

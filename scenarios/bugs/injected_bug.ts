@@ -21,13 +21,13 @@ export interface InjectedBug {
   /** The affected versions, as prose. 'none' for a synthetic bug. */
   readonly versions: string;
   readonly title: string;
-  /** What goes wrong and how, in one paragraph. */
+  /** A description of the bug's mechanism and its effect, in one paragraph. */
   readonly cause: string;
   /** The guarantee that breaks, with its source. */
   readonly guarantee: string;
   /** The id of the check that catches the bug. */
   readonly check: string;
-  /** Why the bug goes unnoticed without that check. */
+  /** The reason why the bug goes unnoticed without that check. */
   readonly missed: string;
   /** The general lesson, in one sentence. */
   readonly lesson: string;

@@ -28,7 +28,9 @@ import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { refused } from '../../sim/run/machines/process.ts';
 
 export interface RedisSettings {
-  /** When the append-only file is synced. `no` leaves it to the operating system, modelled as every 30 s. */
+  /**
+   * The sync policy of the append-only file. `no` leaves it to the operating system, modelled as every 30 s.
+   */
   readonly appendfsync: 'always' | 'everysec' | 'no';
   /**
    * The primary rejects writes if fewer replicas than this have acknowledged within `minReplicasMaxLagMs`.
@@ -127,7 +129,7 @@ type ServerMessage =
    */
   | { readonly type: 'replicaof'; readonly primary: number; readonly epoch: number };
 
-/** What the primary knows about a replica. */
+/** A replica's progress, as the primary tracks it. */
 interface Replica {
   offset: number;
   lastAckMs: number;

@@ -85,7 +85,7 @@ type Message<Change> =
   | ({ readonly type: 'vote'; readonly phase: Phase; readonly round: number } & Vote)
   | (LinkMessage<Change> & { readonly link: number; readonly epoch: number });
 
-/** What the leader knows about a follower. */
+/** A follower's progress, as the leader tracks it. */
 interface Follower {
   readonly link: number;
   lastContactMs: number;

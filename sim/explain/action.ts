@@ -28,9 +28,11 @@ export interface Leg extends Moment {
   readonly arrival?: Moment | undefined;
   /** The trace events with which the receiving process was given it, or parts of it. */
   readonly deliveries: readonly number[];
-  /** How it was read, if one write did not become one read. A careless parser depends on that. */
+  /**
+   * A description of its framing, if one write did not become one read. A careless parser depends on that.
+   */
   readonly framing?: StructuredMessage | undefined;
-  /** What dropped it or held it up, as a noun phrase: `a partition`. */
+  /** The cause of its loss or delay, as a noun phrase: `a partition`. */
   readonly obstacle?: StructuredMessage | undefined;
 }
 
@@ -53,7 +55,7 @@ export interface MessageAction extends ActionBase {
   readonly to: number;
   readonly request: Leg;
   readonly response?: Leg | undefined;
-  /** How the call ended for the caller, if it ended without a response. */
+  /** The caller's error, if the call ended without a response. */
   readonly failure?: (Moment & { readonly text: string }) | undefined;
   /** The id of the client operation that it is. */
   readonly operation?: number;

@@ -30,7 +30,10 @@ export interface Difference {
 
 const phraseMax = 48;
 
-/** What programs do. What merely happens to them, such as the loss of data, is part of the fault. */
+/**
+ * Returns the programs' own actions, by lane. An event that merely happens to a program, such as the loss of
+ * data, is left out, because it is part of the fault.
+ */
 function behaviourOf(run: RunActions): Map<number, Action[]> {
   const own = run.all.filter(
     (action) =>

@@ -33,7 +33,7 @@ import type { Episode } from './faults.ts';
 import type { RunActions } from './run_actions.ts';
 import { isBegin, Transactions } from './transactions.ts';
 
-/** What an explanation shows. */
+/** The actions and faults that an explanation shows. */
 export interface Selection {
   readonly actions: readonly Action[];
   /** Those of `actions` that the violation cites or that its property read. */
@@ -44,7 +44,7 @@ export interface Selection {
   readonly endNs: number;
 }
 
-/** What the selection starts from. */
+/** The failing run and the evidence from which `select` picks. */
 export interface SelectionInput {
   readonly run: RunActions;
   readonly violation: Violation;
@@ -87,7 +87,7 @@ const Score = {
 } as const;
 /** The faults that stop a process in the middle of what it is doing. */
 const interruptions = new Set(['crash', 'kill', 'stop', 'pause', 'upgrade']);
-/** What each step along a chain of causes costs. */
+/** The score that an action loses for each step along a chain of causes. */
 const stepCost = 7;
 
 /** Selects what to show. */
@@ -323,7 +323,10 @@ class Selector {
           this.scores.set(action, Math.min(score, Score.event));
   }
 
-  /** Where nothing is cited, as when progress is lacking, it matters what each program did last. */
+  /**
+   * Nominates each program's last actions. They matter if the violation cites nothing, as when progress is
+   * lacking.
+   */
   private addLastActions(): void {
     const lanes = this.involvedLanes();
     const own = this.actions.filter(

@@ -49,11 +49,11 @@ export class Columns {
   }
 }
 
-/** What a layout needs besides the actions. */
+/** The inputs of `layOut`, besides the actions. */
 export interface Layout {
   readonly capture: Capture;
   readonly columns: Columns;
-  /** What has not arrived by this time counts as lost. */
+  /** The time by which a message must have arrived, or else it counts as lost. */
   readonly endNs: number;
   readonly evidence: ReadonlySet<Action>;
   readonly excerptOf: (line: SourceLine) => SourceExcerpt;

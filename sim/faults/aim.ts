@@ -1,7 +1,6 @@
 /**
- * How the default nemesis picks the I/O boundary at which a fault lands. A fault at a random time almost
- * never hits the microseconds between a write and its sync, and one at a random boundary mostly hits
- * heartbeats.
+ * Picks the I/O boundary at which a fault of the default nemesis lands. A fault at a random time almost never
+ * hits the microseconds between a write and its sync, and one at a random boundary mostly hits heartbeats.
  *
  * So the nemesis counts boundaries by site (see `siteOf`) while it waits, and then picks a site instead of an
  * occurrence. A snapshot that is written once a second is then as likely as 100 heartbeats together:
@@ -21,7 +20,8 @@ import { type Script, untilBoundary } from '../world/script.ts';
 import type { Nemesis } from './nemesis.ts';
 
 /**
- * How attractive each kind of boundary is for a fault. `other` covers the kinds that are not listed.
+ * The weight of each kind of boundary as the trigger of a fault. `other` covers the kinds that are not
+ * listed.
  */
 export type Affinity = Readonly<Partial<Record<BoundaryKind, number>> & { other: number }>;
 

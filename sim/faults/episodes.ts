@@ -43,7 +43,7 @@ export interface DisruptionRules {
   ) => () => unknown;
 }
 
-/** What varies between seeds, besides the set of faults. */
+/** The timing parameters that a seed draws, besides its set of faults. */
 interface Style {
   /** The share of interruptions that are aimed. */
   readonly aimedPercent: number;

@@ -225,7 +225,7 @@ export interface FaultWorld {
   reached(goal: string): void;
 }
 
-/** What a process fault acts on: all processes of a machine, or one of them. */
+/** The target of a process fault: all processes of a machine, or one of them. */
 export interface ProcessTarget {
   /** Whether a process is running. `booting` is true while a start is pending. */
   readonly isUp: boolean;
@@ -354,8 +354,8 @@ export interface DiskView {
 }
 
 /**
- * What the user opened the viewer's fault menu for. Members and clients are identified by endpoint number.
- * Clients are numbered after all machines.
+ * The target for which the user opened the viewer's fault menu. Members and clients are identified by
+ * endpoint number. Clients are numbered after all machines.
  */
 export type MenuTarget =
   | { readonly kind: 'cluster' }

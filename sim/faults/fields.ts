@@ -19,7 +19,7 @@ export type MachineRef = number | string;
 export type MachineList = string | readonly MachineRef[];
 
 /**
- * What a fault's parameter may name:
+ * The kinds of target that a fault's parameter may name:
  *
  * - `machine`: any machine.
  * - `member`: a machine of the service that defines the fault.

@@ -90,7 +90,7 @@ export interface BoundaryFilter {
   readonly where?: (boundary: Boundary) => boolean;
 }
 
-/** What a nemesis needs from its run. */
+/** The interface through which a nemesis observes its run and injects faults. */
 export interface NemesisHost extends Pick<
   FaultWorld,
   'machine' | 'diskPolicy' | 'usualLinks' | 'tcp' | 'nowNs'

@@ -209,7 +209,7 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   },
 });
 
-/** What can happen to held messages: delivery in order, delivery in reverse order, or loss. */
+/** The ways to release held messages: delivery in order, delivery in reverse order, or loss. */
 const releases = {
   inOrder: faultLabel(msg('fault/release-in-order', 'let through')),
   reversed: faultLabel(
@@ -219,7 +219,7 @@ const releases = {
   lost: faultLabel(msg('fault/release-lost', 'lose')),
 } as const;
 /**
- * What happens to held messages when `letThrough` releases them.
+ * The fate of held messages when `letThrough` releases them.
  * @useDeclaredType
  */
 export type ReleaseOrder = keyof typeof releases;

@@ -223,8 +223,8 @@ export class HistoryCheckError extends Error {
 }
 
 /**
- * What the checker of one model found. Here the verdict `linearizable` means only that the history satisfies
- * the model, which may demand less than linearizability.
+ * The result of checking a history against one model. Here the verdict `linearizable` means only that the
+ * history satisfies the model, which may demand less than linearizability.
  */
 interface ModelResult extends Omit<HistoryCheckResult, 'verdict' | 'otherModels' | 'isLinearizable'> {
   readonly verdict: SearchVerdict;

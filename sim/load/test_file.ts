@@ -42,7 +42,7 @@ type Call = (...args: unknown[]) => unknown;
 // A global, because a test runner may load detcd a second time.
 const collectorKey = Symbol.for('detcd: collect tests');
 
-/** What lets workers and the CLI load a scenario whose test file they cannot load. */
+/** The advice to print when workers or the CLI cannot load a scenario's test file. */
 export const ownFileHint =
   "Move the scenario to a file of its own, and name that in the test's `file` option.";
 

@@ -53,7 +53,7 @@ export interface SeedTask {
 export interface CandidateTask {
   readonly kind: 'candidate';
   readonly scenario: ScenarioReference;
-  /** What all candidates have in common. */
+  /** The part of the request that is the same for all candidates. */
   readonly base: Omit<RunRequest, 'scenario'>;
   readonly candidate: ShrinkCase;
   /** The `violationKey` of the violation that is being shrunk. */

@@ -32,11 +32,11 @@ const entrySchema = z.object({
 
 type IndexEntry = z.infer<typeof entrySchema>;
 
-/** What the index shows of a test. */
+/** A test's entry in the index. */
 export interface TestOutcome {
   /** `unfinished` stays if the test's process is killed. */
   readonly status: (typeof statuses)[number];
-  /** What passed, or what failed. */
+  /** A summary of the pass or the failure. */
   readonly summary: string;
   /** The path of the failing seed's report. */
   readonly report?: string | undefined;

@@ -1,7 +1,7 @@
 /**
- * What every runtime of users' programs checks. An exit with an error is a violation unless a fault explains it.
- * So is a connection to an address where nothing ever listens, because a run with a wrong address would
- * otherwise pass without testing anything.
+ * The checks that all runtimes of users' programs share. An exit with an error is a violation unless a fault
+ * explains it. So is a connection to an address where nothing ever listens, because a run with a wrong
+ * address would otherwise pass without testing anything.
  */
 import { nsPerSecond } from '../../core/limits.ts';
 import { msg } from '../base/message.ts';
@@ -24,7 +24,7 @@ export interface ConnectionAttempt {
   readonly caller: number;
   /** The host, as the program wrote it. */
   readonly name: string;
-  /** What else the program may have written, if its runtime sees only the address. */
+  /** Other host names that the program may have used, if its runtime sees only the address. */
   readonly aliases?: readonly string[];
   /** Null if only the name was looked up. */
   readonly port: SocketAddress['port'] | null;

@@ -125,7 +125,7 @@ export interface SearchOptions {
   readonly parallel?: (search: Search) => ParallelRunner | undefined;
 }
 
-/** What the search needs to know of a candidate's run. */
+/** The result of a candidate's run, reduced to the parts that the search needs. */
 export interface CandidateResult {
   /** Null if the run threw. */
   readonly violations: readonly Violation[] | null;

@@ -87,7 +87,7 @@ export class CrashPointSearch {
   readonly machines: readonly string[];
   readonly faults: readonly CrashPointFault[];
   readonly failures: FailureGroup[] = [];
-  /** What each run did, including the one without faults. */
+  /** The activity of each run, including the one without faults. */
   readonly activities: Activity[] = [];
   /** The number of points at which every fault has been tried. */
   pointsTried = 0;
@@ -123,7 +123,7 @@ export class CrashPointSearch {
     return this.list.length;
   }
 
-  /** Why the runs so far do not earn a pass, although none of them failed. */
+  /** The reasons why the runs so far are inconclusive, although none of them failed. */
   get inconclusive(): InconclusiveReason[] {
     return this.failures.length > 0 ? [] : inconclusiveReasons(this.activities, 'test');
   }

@@ -1,5 +1,5 @@
 /**
- * When the shrinker must not invent the outcome of an operation.
+ * Decides whether the shrinker may invent the outcome of an operation.
  *
  * A removed operation appears to the workload as refused. A history checker is not misled, because the
  * operation is not in the history. But the scenario's own code may not expect a refusal:

@@ -1,5 +1,5 @@
 /**
- * What the shrinker must leave alone, so that it never shortens a system's recovery.
+ * Decides which parts of a run the shrinker must keep, so that it never shortens a system's recovery.
  *
  * "At least 40 jobs are done" fails for any program if the run is cut short, or if a machine that was down
  * for a second now stays down. Such a run has the same violation, but no longer shows the bug:

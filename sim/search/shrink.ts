@@ -74,7 +74,9 @@ export interface ShrinkResult {
   readonly accepted: number;
   /** True if a whole round made no progress, so more attempts would not help. */
   readonly exhausted: boolean;
-  /** What the shrinker did not try to reduce, because the smaller run could fail without the bug. */
+  /**
+   * The parts that the shrinker did not try to reduce, because the smaller run could fail without the bug.
+   */
   readonly kept: readonly KeptPart[];
 }
 

@@ -100,7 +100,8 @@ function formatCallLine({ atNs, client, description }: LoadCall): string {
 }
 
 /**
- * What an invocation is counted as. One without a `kind` has no arguments, so its description is its name.
+ * Returns the kind under which an invocation is counted. One without a `kind` has no arguments, so its
+ * description is its name.
  */
 function kindOf(json: string): string {
   const { kind, description = '' } = JSON.parse(json) as {

@@ -126,9 +126,12 @@ export interface SwarmResult {
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
-  /** What the run exercised. Absent if it did not finish. */
+  /** The faults, operations and reads that the run exercised. Absent if it did not finish. */
   readonly activity?: Activity;
-  /** What the run could not simulate, without failing. Absent if there is nothing. */
+  /**
+   * Warnings about features that the run could not simulate, but that did not fail it. Absent if there are
+   * none.
+   */
   readonly warnings?: readonly RunWarning[];
   /** Empty if the run passed. The first failure determines the run's group. */
   readonly failures: readonly Failure[];

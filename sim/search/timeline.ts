@@ -291,7 +291,7 @@ function workIn(trace: Trace, from: number): number {
   return work;
 }
 
-/** Which faults follow the fork's time, in addition to the fork's own. */
+/** The faults that follow the fork's time, in addition to the fork's own. */
 export type ForkContinuation =
   /** The original run's faults continue as recorded. */
   | 'recorded'

@@ -155,10 +155,10 @@ function isRuledOut(fault: ScheduledFault, scenario: CompleteScenario, lanes: re
   return named.length > 0 && !named.some(isTarget);
 }
 
-/** How to run a stored regression now. */
+/** The plan for running a stored regression against the current scenario. */
 export interface RegressionPlan {
   readonly request: RunRequest;
-  /** Why the stored faults no longer apply. Null if they do. */
+  /** The reason why the stored faults no longer apply. Null if they do. */
   readonly stale: StructuredMessage | null;
   /** The text of the input that the seed draws now, if that is not the stored one. */
   readonly otherInput?: string;

@@ -79,7 +79,7 @@ export type RunnerName = keyof typeof commandOf;
 /** The directory for the reports and results of all tests. */
 export const runsDirectory = 'runs';
 
-/** Where a test is declared. */
+/** The identity and the limits of a test, as its runner reports them. */
 export interface TestContext {
   readonly runner: RunnerName;
   /** The test's name with those of its suites. */

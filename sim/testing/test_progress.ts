@@ -1,6 +1,6 @@
 /**
- * What a running `simTest` shows. It prints whole lines, because a test runner owns the terminal. A test that
- * ends within seconds prints nothing.
+ * Prints the progress of a running `simTest`. It prints whole lines, because a test runner owns the terminal.
+ * A test that ends within seconds prints nothing.
  */
 import { printError } from '../../core/host/printing.ts';
 import { grouped } from '../base/format_values.ts';

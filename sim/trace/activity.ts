@@ -1,7 +1,13 @@
-/** What a run exercised. Summed over seeds, it decides whether a pass was earned (sim/run/verdict/earned_pass.ts). */
+/**
+ * The record of the faults, operations and reads that a run exercised. Summed over seeds, it decides whether
+ * a pass is vacuous (sim/run/verdict/vacuity.ts).
+ */
 import type { StructuredMessage } from '../base/message.ts';
 
-/** What a run exercised. It is plain JSON. A built-in scenario records only its faults. */
+/**
+ * The faults, operations and reads that a run exercised. It is plain JSON. A built-in scenario records only
+ * its faults.
+ */
 export interface Activity {
   /** The number of injected faults, by family. Repairs do not count. */
   readonly faults: Readonly<Record<string, number>>;
@@ -20,7 +26,7 @@ export interface PropertyRead {
   /** The expression that read the data, such as `logs('charged')`. */
   readonly source: string;
   readonly isEmpty: boolean;
-  /** Why the source may be empty. */
+  /** A possible reason why the source is empty. */
   readonly hint?: StructuredMessage;
   /** Whether the hint shows a defect of the test, as opposed to an event that this seed did not have. */
   readonly isSuspect?: boolean;
@@ -34,7 +40,8 @@ export interface KindOutcomes {
   readonly attempts: number;
   readonly successes: number;
   /**
-   * Why the attempts failed, such as an error response that one of them got. Present only if none succeeded.
+   * The reason why the attempts failed, such as an error response that one of them got. Present only if none
+   * succeeded.
    */
   readonly failure?: StructuredMessage;
 }

@@ -5,13 +5,13 @@
 import type { StructuredMessage } from '../base/message.ts';
 import type { MessageFate, Payload, SourceExcerpt } from './explanation.ts';
 
-/** What a replay captured. */
+/** The details that a replay captured in addition to the trace. */
 export interface CapturedDetail {
   /** By event id. A call's detail belongs to its `invoke`, and a datagram's to its `send`. */
   readonly events: Readonly<Record<number, EventDetail>>;
   /** The lines that `EventDetail.source` refers to. */
   readonly sources: readonly SourceExcerpt[];
-  /** What the services reported, in time order. */
+  /** The events that the services reported, in time order. */
   readonly serviceEvents: readonly ServiceEvent[];
 }
 
@@ -23,11 +23,11 @@ export interface EventDetail {
   readonly to?: number;
   /** The request or datagram. */
   readonly request?: Payload;
-  /** What became of the request by the end of the run. */
+  /** The state of the request's delivery at the end of the run. */
   readonly requestFate?: MessageFate;
   /** The response, if the receiver sent one. */
   readonly response?: Payload;
-  /** What became of the response by the end of the run. */
+  /** The state of the response's delivery at the end of the run. */
   readonly responseFate?: MessageFate;
 }
 
@@ -39,6 +39,6 @@ export interface ServiceEvent {
   readonly lane: number;
   /** The last trace event before it. */
   readonly event: number;
-  /** What happened. */
+  /** A description of the event. */
   readonly label: StructuredMessage;
 }

@@ -14,7 +14,7 @@
 import type { StructuredMessage } from '../base/message.ts';
 import type { SourceLine, Violation } from './violation.ts';
 
-/** Why a run failed. */
+/** The explanation of a run's failure. */
 export interface Explanation {
   /** The name of the test, or of the scenario if the run is not part of a test. */
   readonly test: string;
@@ -22,7 +22,7 @@ export interface Explanation {
   readonly seed: string;
   /** The violation that is explained. */
   readonly violation: Violation;
-  /** What the violated property guarantees. */
+  /** The guarantee of the violated property. */
   readonly guarantee: string;
   /** The run's faults in time order, without the repairs that end them. */
   readonly faults: readonly ExplainedFault[];
@@ -34,7 +34,7 @@ export interface Explanation {
   readonly steps: readonly Step[];
   /** The same run without the decisive fault. Absent if removing no single fault was found to make it pass. */
   readonly passing?: PassingRun;
-  /** When the decisive fault causes the failure. Absent if it was not moved. */
+  /** The time window in which the decisive fault causes the failure. Absent if it was not moved. */
   readonly window?: FaultWindow;
 }
 
@@ -42,7 +42,7 @@ export interface Explanation {
 export interface ExplainedFault {
   /** The fault's kind, such as `partition`. */
   readonly kind: string;
-  /** What it does, without its time. */
+  /** A description of the fault, without its time. */
   readonly label: StructuredMessage;
   /** When it was injected. */
   readonly atNs: number;
@@ -63,7 +63,7 @@ export interface ExplanationColumn {
 /** One row of the diagram. */
 export type Step = MessageStep | LocalStep | FaultStep | ViolationStep;
 
-/** What all steps have. */
+/** The fields that all steps have. */
 export interface StepBase {
   /** When it happened. For a message, that is when it was sent. */
   readonly atNs: number;
@@ -85,7 +85,7 @@ export interface MessageStep extends StepBase {
   readonly from: number;
   /** The receiver, as an index into `columns`. */
   readonly to: number;
-  /** What the network did with it. */
+  /** The outcome of its delivery. */
   readonly fate: MessageFate;
   /** The response, if it is drawn in the same row. Otherwise a response is a step of its own. */
   readonly reply?: { readonly label: StructuredMessage; readonly fate: MessageFate };
@@ -105,7 +105,7 @@ export interface MessageFate {
   readonly status: 'delivered' | 'delayed' | 'lost';
   /** When it arrived. Absent if it never did. */
   readonly arrivedNs?: number;
-  /** What happened to it, as a phrase: `never arrives (a partition)`. Absent if it was delivered normally. */
+  /** A phrase that describes its fate: `never arrives (a partition)`. Absent if it was delivered normally. */
   readonly note?: StructuredMessage;
 }
 
@@ -131,7 +131,7 @@ export interface LocalStep extends StepBase {
    * - `operation`: the start or the outcome of a client's operation, such as a timeout
    */
   readonly kind: 'log' | 'service' | 'process' | 'file' | 'operation';
-  /** Where it happened, as an index into `columns`. */
+  /** The place where it happened, as an index into `columns`. */
   readonly column: number;
   /** The complete text, if `label` abridges it. */
   readonly text?: string;
@@ -175,7 +175,7 @@ export interface PassingRun {
   readonly steps: readonly Step[];
   /** The steps of both runs, side by side. Each step of either run is in exactly one row, in order. */
   readonly rows: readonly AlignedRow[];
-  /** Where a program first behaves differently. Absent if no such step is shown. */
+  /** The first step in which a program behaves differently. Absent if no such step is shown. */
   readonly firstDifference?: { readonly row: number; readonly label: StructuredMessage };
 }
 

@@ -1,7 +1,7 @@
 /**
- * What a machine shows on the viewer's stage: its data, timers, log, leases and so on. A process returns a
- * `MachineView` from its `inspect` method, which is called only while the viewer simulates or replays a run.
- * Views are not part of the trace or its digest, and other runs do not pay for them.
+ * The types that describe a machine on the viewer's stage: its data, timers, log, leases and so on. A process
+ * returns a `MachineView` from its `inspect` method, which is called only while the viewer simulates or
+ * replays a run. Views are not part of the trace or its digest, and other runs do not pay for them.
  */
 
 /**
@@ -89,7 +89,7 @@ export interface LogEntryView {
   readonly index: number;
   /** The term or epoch of the leader that created it. */
   readonly term: number;
-  /** What it does, in about ten characters, such as `x = 1`. */
+  /** A summary of its command in about ten characters, such as `x = 1`. */
   readonly command: string;
   /** Whether the protocol wrote it for its own use, and not for a client (default false). */
   readonly isInternal?: boolean | undefined;
@@ -145,7 +145,7 @@ export interface RangeView {
   readonly locks?: readonly string[] | undefined;
 }
 
-/** What a failure detector thinks of another machine. */
+/** A failure detector's suspicion of another machine. */
 export interface Suspicion {
   /** The other machine's number. */
   readonly member: number;
@@ -162,7 +162,7 @@ export const viewedMachinesMax = 9;
 export interface ViewSample {
   readonly lane: number;
   readonly atNs: number;
-  /** What the machine's monotonic clock showed at `atNs`. */
+  /** The reading of the machine's monotonic clock at `atNs`. */
   readonly clockMs: number;
   readonly view: MachineView;
 }

@@ -38,7 +38,7 @@ export interface RunInfo {
   readonly lanes: readonly Lane[];
   readonly verdict: Verdict;
   readonly summary: RunSummary;
-  /** What the run exercised. Absent until it has been checked. */
+  /** The faults, operations and reads that the run exercised. Absent until the run has been checked. */
   readonly activity?: Activity;
   /** The scenario's coverage goals, and whether this run reached each. */
   readonly sometimes: readonly { readonly goal: string; readonly reached: boolean }[];
@@ -62,7 +62,9 @@ export interface RunInfo {
   readonly modules?: readonly string[];
   /** The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none. */
   readonly stalledLines?: readonly string[];
-  /** Why the run failed. Absent if it passed, or if it was saved without being explained. */
+  /**
+   * The explanation of the run's failure. Absent if it passed, or if it was saved without being explained.
+   */
   readonly explanation?: Explanation;
   /** The source lines, headers and bodies that were captured for the explanation. */
   readonly detail?: CapturedDetail;

@@ -1,6 +1,6 @@
 /** SQL statements and their results as data, for traces and explanations. Nothing here is specific to a database. */
 
-/** What the database responded to a statement. */
+/** The database's response to a statement. */
 export interface SqlResult {
   /** The database's summary, such as `UPDATE 1` or `COMMIT`. */
   readonly summary: string;
@@ -14,7 +14,7 @@ export interface SqlResult {
   readonly error?: SqlError | undefined;
 }
 
-/** Why a statement failed. */
+/** The error of a failed statement. */
 export interface SqlError {
   readonly code: string;
   readonly message: string;
@@ -37,7 +37,7 @@ export interface SqlFacts {
   readonly isSetup?: boolean;
   /** Absent if the program never got one. */
   readonly result?: SqlResult | undefined;
-  /** Where the statement and its result are on the connection. Absent for an embedded database. */
+  /** The byte ranges of the statement and its result on the connection. Absent for an embedded database. */
   readonly request?: ByteRange;
   response?: ByteRange;
 }

@@ -8,7 +8,7 @@ import type { StructuredMessage } from '../base/message.ts';
 export interface Property {
   /** A stable id, such as `raft/election-safety`. */
   readonly id: string;
-  /** What must hold, and the source of that guarantee. Its translation is keyed by `id`. */
+  /** A statement of the guarantee, with its source. Its translation is keyed by `id`. */
   readonly guarantee: string;
 }
 
@@ -29,7 +29,7 @@ export interface SourceLine extends SourceFile {
   readonly line: number;
 }
 
-/** Where the user's code failed. */
+/** The location at which the user's code failed. */
 export interface SourceLocation extends SourceLine {
   /**
    * Up to four calling lines, innermost first. They tell apart failures that are thrown from the same line,
@@ -67,7 +67,7 @@ export interface CheckResult extends Property {
    * of the system, and `detail` has the reason.
    */
   readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised' | 'not applicable';
-  /** How much was checked: "2,113 operations on 5 keys". */
+  /** A summary of the amount checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }
 
@@ -76,7 +76,7 @@ export interface CheckResult extends Property {
  * it.
  */
 export interface PropertyReport extends Property {
-  /** What was checked, such as the number of operations. */
+  /** A summary of the check, such as the number of operations. */
   readonly detail?: StructuredMessage;
   /** The violations, each with its virtual time in nanoseconds. Empty if the property held. */
   readonly violations: readonly (StructuredMessage & ViolationContext & { readonly atNs: number })[];

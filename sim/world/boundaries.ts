@@ -32,7 +32,7 @@ export const boundaryKinds = [
 ] as const;
 
 /**
- * What a process is doing at an I/O boundary:
+ * The kinds of I/O boundary, by the action of the process:
  *
  * - `boot`: it is about to run its first instruction.
  * - `connect`, `accept`: it is about to learn of a new outgoing or incoming connection.

@@ -36,7 +36,7 @@ export class Dns {
 }
 
 /**
- * How a machine's lookups behave:
+ * The behaviour of a machine's lookups:
  *
  * - `normal`: they take a fraction of a millisecond.
  * - `slow`: they take up to 5 s, the time after which a lost query is sent again (resolv.conf(5)).

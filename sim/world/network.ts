@@ -78,7 +78,7 @@ function includesTraffic(set: TrafficSet, trafficClass: number): boolean {
   return ((set >>> trafficClass) & 1) === 1;
 }
 
-/** Why a message does not arrive. */
+/** The reason why a message does not arrive. */
 export type DropReason =
   'loss' | 'partition' | 'targetDown' | 'queueFull' | 'corrupt' | 'restarted' | 'reset' | 'blackhole';
 

@@ -3,7 +3,10 @@
  * call, so a watchdog that keeps finding the same one has found an endless loop (sim/watchdog/watchdog.ts).
  */
 
-/** What was called. A `property` is any function of `always`, `eventually`, `sometimes` or `model`. */
+/**
+ * The kind of user code that was called. A `property` is any function of `always`, `eventually`, `sometimes`
+ * or `model`.
+ */
 export type CallKind = 'callback' | 'script' | 'property' | 'check';
 
 /**

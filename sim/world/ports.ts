@@ -11,11 +11,11 @@ export interface SocketAddress {
   readonly machine: number;
   /** A number, or the path of a Unix socket. */
   readonly port: number | string;
-  /** Which of the machine's addresses (default: the one that other machines can reach). */
+  /** One of the machine's IP addresses (default: the one that other machines can reach). */
   readonly ip?: string;
 }
 
-/** How a socket is bound to its port. */
+/** The options for binding a socket to its port. */
 export interface BindOptions {
   /** The local address (default `::`, all addresses). Other machines cannot reach a loopback address. */
   readonly ip?: string;

@@ -27,7 +27,10 @@ export interface HostWait {
   readonly [detail: string]: unknown;
 }
 
-/** What a fault script yields to wait for an I/O boundary. It is resumed with the boundary, or null. */
+/**
+ * The value that a fault script yields to wait for an I/O boundary. The script is resumed with the boundary,
+ * or null.
+ */
 export interface BoundaryWait extends HostWait {
   readonly kind: 'boundary';
   readonly matches: (boundary: PassedBoundary) => boolean;
@@ -185,7 +188,7 @@ export function script<Make extends (...args: never[]) => unknown>(
   } as Make;
 }
 
-/** How the calls that a user's script makes on an object are checked. */
+/** The rules for checking the calls that a user's script makes on an object. */
 export interface CallRules {
   /**
    * The object's properties whose methods are checked too. Calls of those methods are named

@@ -18,7 +18,7 @@ export interface TcpSegment {
   readonly messages?: readonly CarriedMessage[] | undefined;
 }
 
-/** What the trace shows in place of the segment that carries it. */
+/** A message that the trace shows in place of the segment that carries it. */
 export type CarriedMessage = ProtocolMessage | OperationMessage;
 
 /** The request or the response of a client's operation. */
@@ -82,7 +82,7 @@ export interface TcpOwner {
 }
 
 /**
- * How a machine's reads divide the byte stream:
+ * The way in which a machine's reads divide the byte stream:
  *
  * - `normal`: a read returns everything that has arrived.
  * - `split`: a read may end at any byte.
@@ -90,7 +90,7 @@ export interface TcpOwner {
  */
 export type Segmentation = 'normal' | 'split' | 'coalesce';
 
-/** What the two ends of a connection share. */
+/** The state that the two ends of a connection share. */
 export interface TcpPath {
   /** Whether the network drops all its segments. */
   isBlackholed: boolean;

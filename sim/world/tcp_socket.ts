@@ -24,10 +24,10 @@ import type {
   TcpSegment,
 } from './tcp_segment.ts';
 
-/** Why a connection failed. */
+/** The error code of a failed connection. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
 
-/** When an idle connection is probed: TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT in tcp(7). */
+/** The timing of the probes on an idle connection: TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT in tcp(7). */
 export interface KeepAlive {
   /** How long the connection is idle before the first probe. */
   readonly idleSeconds: number;
@@ -52,7 +52,7 @@ export interface Binding {
   readonly accept: (socket: TcpSocket) => void;
 }
 
-/** What a socket needs from `TcpNetwork`, which documents these members. */
+/** The members of `TcpNetwork` that a socket uses. They are documented there. */
 interface Kernels {
   readonly host: TcpHost;
   readonly ports: PortTable<Binding>;

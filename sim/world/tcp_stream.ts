@@ -32,7 +32,7 @@ export class TcpStream {
   private hasEnded = false;
   private queue: Uint8Array[] = [];
   private writeError: TcpErrorCode | null = null;
-  /** What to do with the socket once the queue is empty. */
+  /** The action to take on the socket once the queue is empty. */
   private afterQueue: 'shutDown' | 'close' | null = null;
 
   /** Takes over a socket from `connect` or from a listener, and starts to read it. */

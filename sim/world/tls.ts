@@ -18,7 +18,7 @@ export interface Hello {
   readonly protocols?: readonly string[];
   /** The sender's certificate in PEM format. It is not verified. */
   readonly certificate?: string | undefined;
-  /** Why the server refuses, in OpenSSL's words. */
+  /** The reason why the server refuses, as OpenSSL words it. */
   readonly reason?: string;
 }
 

@@ -93,7 +93,7 @@ export class TestBrowser {
   }
 }
 
-/** How many different colours the lanes' canvas holds; 1 for a blank one. */
+/** Counts the different colours on the lanes' canvas. A blank one has 1. */
 export function laneColors(page: Page): Promise<number> {
   return page.evaluate(`(() => {
     const canvas = document.querySelector('canvas.lanes');

@@ -28,8 +28,8 @@ interface ObservedState {
 
 interface Check {
   /**
-   * Where to test the command: a trace file with a delivered append selected, a replayable run, or a paused
-   * live run.
+   * The kind of page on which to test the command: a trace file with a delivered append selected, a
+   * replayable run, or a paused live run.
    */
   readonly on: 'trace' | 'run' | 'live';
   /** The fields of the observed state that the key press must change. */

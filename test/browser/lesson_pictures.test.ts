@@ -13,7 +13,9 @@ const sizes = [
   { width: 390, height: 844 },
 ];
 
-/** What some picture of each lesson must show, at both sizes. The labels are joined with `|`. */
+/**
+ * The patterns that some picture of each lesson must match, at both sizes. The labels are joined with `|`.
+ */
 const subjects: Readonly<Record<string, readonly RegExp[]>> = {
   agree: [/x = 1 · old/, /no reply/],
   'one-dies': [/dead/, /x = 1 · old/],

@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 
-/** What the stage shows, and what makes it hard to read. */
+/** The labels on the stage, and the problems that make them hard to read. */
 export interface StageLabels {
   /** The text of the picture that the lesson's step is about, or of the only picture. */
   readonly texts: readonly string[];

@@ -1,4 +1,4 @@
-/** What the verdict on a recorded history claims. */
+/** Tests the claims that the verdict on a recorded history makes. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { bankModel, calls, checkAgainstModel, checkRecording } from '../../sim/api/checkers.ts';

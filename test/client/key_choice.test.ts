@@ -4,7 +4,7 @@ import { RandomStream } from '../../sim/world/random.ts';
 
 const draws = 100_000;
 
-/** How often each position was drawn. */
+/** Counts how often each position is drawn. */
 function counts(choice: KeyChoice, keys: number): number[] {
   const picker = new KeyPicker(choice);
   const random = new RandomStream(`keys/${choice.kind}`);

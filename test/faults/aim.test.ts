@@ -1,4 +1,7 @@
-/** Where the default nemesis places its faults. The bounds are far from the expected counts. */
+/**
+ * Tests the boundaries at which the default nemesis places its faults. The bounds are far from the expected
+ * counts.
+ */
 import { beforeAll, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';

@@ -1,4 +1,4 @@
-/** What the default faults must find in the bug-finding benchmark (tools/bugs), and must not report. */
+/** Checks that the default faults find the bugs of the benchmark (tools/bugs), without false positives. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

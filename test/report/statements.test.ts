@@ -1,4 +1,4 @@
-/** What the viewer states about a run must follow from the run's trace, whatever runtime made it. */
+/** Checks that the viewer's statements about a run follow from the run's trace, whatever runtime made it. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';

@@ -9,6 +9,8 @@ import { root, sources } from './sources.ts';
  */
 const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|fleet|viz|test|tools|docs)\/[\w/.-]*\w)/g;
 
+const product = sources().filter(({ path }) => !/^(?:test|tools)\//.test(path));
+
 describe('repository hygiene', () => {
   it("core/version.ts and the fleet's manifest match package.json", () => {
     const read = (path: string): unknown => JSON.parse(readFileSync(join(root, path), 'utf8'));
@@ -27,6 +29,13 @@ describe('repository hygiene', () => {
           .filter(([line]) => pattern.test(line))
           .map(([line, index]) => `${source.path}:${index + 1}: ${line.trim()}`),
       );
+    expect(found.join('\n')).toBe('');
+  });
+
+  it('no doc comment of the product starts with "What" instead of naming the thing', () => {
+    const found = product.flatMap(({ path, text }) =>
+      [...text.matchAll(/\/\*\*[\s*]*(What\b.*)/g)].map(([, start]) => `${path}: ${start}`),
+    );
     expect(found.join('\n')).toBe('');
   });
 

@@ -1,4 +1,4 @@
-/** What `etcd({ version })` and `--etcd` decide without running Go. */
+/** Tests the parts of `etcd({ version })` and `--etcd` that do not run Go. */
 import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';

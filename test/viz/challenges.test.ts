@@ -22,7 +22,7 @@ import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
 import { itLong, sample } from '../runs.ts';
 
-/** What a player does: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
+/** A player's move: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
 
 const finished = (spec: RunSpec): RunInfo => runScenario(requestOf(spec)).info;

@@ -21,7 +21,7 @@ export interface Challenge {
   readonly budget: number;
   /** Hints, each more revealing than the one before. */
   readonly hints: readonly string[];
-  /** What the solution teaches. It is shown once the challenge is solved. */
+  /** The lesson that the solution teaches. It is shown once the challenge is solved. */
   readonly moral: string;
   readonly scenario: string;
   readonly members: number;

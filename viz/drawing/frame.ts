@@ -121,8 +121,9 @@ export function zoomWindow(
 }
 
 /**
- * How messages are drawn, from a histogram (`density`) to labelled arrows (`labels`). `detailFor` picks the
- * level by comparing the number of messages in view with the thresholds below.
+ * The level of detail at which messages are drawn, from a histogram (`density`) to labelled arrows
+ * (`labels`). `detailFor` picks the level by comparing the number of messages in view with the thresholds
+ * below.
  */
 type Detail = 'density' | 'traces' | 'arrows' | 'labels';
 

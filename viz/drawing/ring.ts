@@ -47,7 +47,7 @@ const clientPitchMin = 140;
 const clientsMax = 6;
 const legendHeight = 26;
 
-/** What each element last showed, so that it can move on from there. */
+/** The animation state of each element, from which its next frame continues. */
 const pictures = new WeakMap<SVGSVGElement, { readonly motion: Motion; size: string; frame: number }>();
 
 export class Ring {

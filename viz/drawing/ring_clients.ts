@@ -74,7 +74,7 @@ export function latestOperation({ operations }: RunModel, lane: number, atNs: nu
   return row === undefined ? undefined : operations.at(row);
 }
 
-/** How far a client's watch has got. */
+/** The progress of a client's watch. */
 export interface WatchProgress {
   readonly revision: number;
   readonly atNs: number;

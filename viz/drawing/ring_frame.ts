@@ -1,4 +1,7 @@
-/** What the parts of the stage share while they draw one instant: the run, the machines' states and the canvas. */
+/**
+ * The context that the parts of the stage share while they draw one instant: the run, the machines' states
+ * and the canvas.
+ */
 import type { Lane } from '../../sim/base/lane.ts';
 import { roleNames } from '../../sim/trace/kinds.ts';
 import type { MachineView } from '../../sim/trace/machine_view.ts';
@@ -13,7 +16,7 @@ import type { RingLayout } from './ring_layout.ts';
 import { groupColor, type Palette } from './theme.ts';
 
 /**
- * How much a beginners' lesson has taught so far, which limits what is drawn:
+ * The level that a beginners' lesson has reached, which limits what is drawn:
  *
  * - `copies`: only each machine's copy of the data.
  * - `leaders`: also roles, timers, votes and heartbeats.

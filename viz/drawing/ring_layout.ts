@@ -12,7 +12,7 @@
 import type { Side } from '../model/sides.ts';
 import type { Box, Point } from './ring_canvas.ts';
 
-/** What is to be placed. */
+/** The machines and clients to place on the stage, and the space that they need. */
 export interface Cast {
   /** The sides, with only the clients that are drawn. */
   readonly sides: readonly Side[];
@@ -81,7 +81,7 @@ export function layOut(area: Box, cast: Cast): RingLayout {
   return { places, radius, chipsWidth, clientWidth, columns };
 }
 
-/** How many machines a ring has side by side. */
+/** Returns the number of machines that a ring has side by side. */
 function widthInCircles(machines: number, sides: readonly Side[]): number {
   if (machines <= 2) return sides.length === 1 ? machines : 1;
   return machines <= 4 ? 2 : Math.ceil(machines / 3) + 1;

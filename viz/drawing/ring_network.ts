@@ -171,7 +171,7 @@ function drawLink(frame: RingFrame, one: number, two: number, explained: Set<Blo
   }
 }
 
-/** Where a blocked link stops its messages. */
+/** The point at which a blocked link stops its messages, as a share of the link's length. */
 const blockedShare = 0.5;
 
 /** Returns the minimum delay injected on a link, or 0. */

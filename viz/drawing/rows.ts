@@ -98,7 +98,7 @@ function clamp(value: number, bounds: { readonly min: number; readonly max: numb
   return Math.floor(Math.min(bounds.max, Math.max(bounds.min, value)));
 }
 
-/** What the lanes below the machines can show: operations by client, operations by key, or watch events. */
+/** The modes of the lanes below the machines: operations by client, operations by key, or watch events. */
 export const lowerLaneNames = ['clients', 'keys', 'watches'] as const;
 export type LowerLanes = (typeof lowerLaneNames)[number];
 

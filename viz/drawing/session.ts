@@ -57,7 +57,7 @@ export class Session {
   tableShown = false;
   /** Whether the inspector replays the run to show a member's internal state. */
   insideShown = false;
-  /** What the lanes below the machines show. */
+  /** The mode of the lanes below the machines. */
   lowerLanes: LowerLanes = 'clients';
   /** The index, in the verdict's list, of the violation that the user viewed last, or -1. */
   violation = -1;

@@ -1,4 +1,7 @@
-/** What the view inside a member says about each step, and which of its parts the step concerns. */
+/**
+ * The captions of the view inside a member. Each describes a step, and names the parts that the step
+ * concerns.
+ */
 import type { MemberChange, MemberStep, RequestView, WalRecordView } from '../model/member_recording.ts';
 import { plainName, t, translated } from '../model/text.ts';
 
@@ -6,9 +9,9 @@ import { plainName, t, translated } from '../model/text.ts';
 export type PartName = 'api' | 'log' | 'index' | 'batch' | 'cachedWal' | 'cachedDb' | 'wal' | 'db';
 
 export interface Caption {
-  /** What happened in this step. */
+  /** A description of this step. */
   readonly title: string;
-  /** Why such a step matters. It holds for any run. */
+  /** An explanation of why such a step matters. It holds for any run. */
   readonly detail: string;
   /** The parts that the step changes or reads, the most important first. */
   readonly parts: readonly PartName[];

@@ -1,6 +1,7 @@
 /**
- * What the user can do at a step of a member's recording. Each action forks the run: it keeps the faults up to
- * that step, adds its own, and is then recorded again from the same start. The run itself never changes.
+ * The actions that the user can take at a step of a member's recording. Each action forks the run: it keeps
+ * the faults up to that step, adds its own, and is then recorded again from the same start. The run itself
+ * never changes.
  */
 import type { FaultAction, ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
@@ -8,7 +9,7 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { MemberRecording, MemberStep } from '../model/member_recording.ts';
 import type { RecordRequest } from '../model/worker_protocol.ts';
 
-/** What a power loss does to unsynced writes. */
+/** The effect of a power loss on unsynced writes. */
 export type PowerLossMode = Extract<FaultAction, { kind: 'crash' }>['mode'];
 
 /** How long a member stays down after the user has cut its power. */

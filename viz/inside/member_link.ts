@@ -5,7 +5,7 @@ import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import { type MemberView, recordingFrom, type ViewPosition } from './member_view.ts';
 
-/** What `#inside` shows if the link names no run: one put and one get on the leader. */
+/** The recording that `#inside` shows if the link names no run: one put and one get on the leader. */
 export const tour = recordingFrom({ scenario: 'lesson-inside', seed: '1', options: {} }, 0, 5_000_000_000);
 
 /** Returns the URL fragment that opens a position. */

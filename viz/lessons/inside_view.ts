@@ -11,13 +11,13 @@ import { MemberView, record } from '../inside/member_view.ts';
 import { prefersReducedMotion } from '../inside/picture.ts';
 
 /**
- * Where the view rests for a step's question, and for its answer. Each is the member's first step of that kind
- * from the time of the lesson step's event on. Null stands for its last step before that time. `subject` is
- * the part that the question is about, if that is not the part that its step changes.
+ * The steps at which the view rests for a lesson step's question, and for its answer. Each is the member's
+ * first step of that kind from the time of the lesson step's event on. Null stands for its last step before
+ * that time. `subject` is the part that the question is about, if that is not the part that its step changes.
  */
 export type Stops = readonly [question: ChangeKind | null, answer: ChangeKind | null, subject?: PartName];
 
-/** How a lesson uses the view. */
+/** A lesson's plan for the view inside a member. */
 export interface InsidePlan {
   /** Returns the number of the member to show. */
   readonly member: (run: RunModel) => number;

@@ -78,7 +78,7 @@ export interface LessonStep {
    */
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
-  /** What the stage draws in this step. Default: what the lesson `shows`. */
+  /** The details that the stage draws in this step. Default: the lesson's `shows`. */
   readonly shows?: StageFocus;
   /** Definitions of the terms that this step is the first to use. Each term is marked with *asterisks*. */
   readonly terms?: readonly string[];
@@ -115,7 +115,9 @@ export interface Lesson {
    * only the concepts of the given level. The viewer's tools are hidden.
    */
   readonly plain?: BeginnerLevel;
-  /** What the stage draws besides roles and messages. Default: everything that the machines have. */
+  /**
+   * The details that the stage draws besides roles and messages. Default: everything that the machines have.
+   */
   readonly shows?: StageFocus;
   readonly runs: readonly LessonRun[];
   /** Shows the first two runs together, on one time axis. */

@@ -12,7 +12,7 @@ import { t, translated } from '../model/text.ts';
 import type { MenuAction, LifeState, Target } from './acts.ts';
 import { isMachine } from '../model/lanes.ts';
 
-/** Where to open the menu: at a point, next to a rectangle, or centred (null). */
+/** The position at which to open the menu: at a point, next to a rectangle, or centred (null). */
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
 
 const besidePx = 16;
@@ -138,7 +138,8 @@ export class ActMenu {
 }
 
 /**
- * What a position on the timeline refers to: a member, client, link or the whole cluster, and a virtual time.
+ * The target and the virtual time at a position on the timeline. The target is a member, client, link or the
+ * whole cluster.
  */
 interface TargetAtTime {
   readonly target: Target;

@@ -37,7 +37,7 @@ export interface CallStart {
 export type LifeState = 'up' | 'down' | 'paused';
 
 /**
- * What a menu entry applies to: the cluster, a member, a client or a link. Members and clients are identified
+ * The target of a menu entry: the cluster, a member, a client or a link. Members and clients are identified
  * by network endpoint number. Machines are numbered first, then clients.
  */
 export type Target =

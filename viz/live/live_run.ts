@@ -54,8 +54,8 @@ export function speedText(speed: number): string {
 // --- Controlling a live run
 
 /**
- * What changed in a live run. `model` means that new events arrived. `state` means that the run resumed,
- * paused, ended, failed or changed speed, or that a step or an injection finished.
+ * The kind of change in a live run. `model` means that new events arrived. `state` means that the run
+ * resumed, paused, ended, failed or changed speed, or that a step or an injection finished.
  */
 type LiveChange = 'model' | 'state';
 

@@ -166,7 +166,7 @@ export function diskWork(trace: TraceView, endOfRunNs: number): ReadonlyMap<numb
   return new Map([...disks].map(([lane, disk]) => [lane, disk.close(endOfRunNs)]));
 }
 
-/** How much of a member's file is durable at a point in time. */
+/** The size of a member's file at a point in time, and the part of it that is durable. */
 export interface FileState {
   readonly path: string;
   /** The file's size, as far as the trace shows. */

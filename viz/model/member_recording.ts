@@ -33,15 +33,15 @@ export interface MemberStep {
 }
 
 /**
- * How a fault reaches a step. Between two inputs of the member, it is a crash at `atNs`. In the middle of an
- * input, it is a failpoint that is armed at `atNs` and fires after `skip` passes.
+ * The fault that crashes a member at a step. Between two inputs of the member, it is a crash at `atNs`. In
+ * the middle of an input, it is a failpoint that is armed at `atNs` and fires after `skip` passes.
  */
 export interface CrashPoint {
   readonly atNs: number;
   readonly failpoint?: { readonly site: string; readonly skip: number };
 }
 
-/** What changed in a step. Members are given by number, and log entries by index. */
+/** The change that a step made to the member. Members are given by number, and log entries by index. */
 export type MemberChange =
   | { readonly kind: 'start' }
   | { readonly kind: 'request' | 'response'; readonly request: RequestView }

@@ -54,7 +54,10 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
   readonly clients: readonly Lane[];
   readonly operations: OperationTable;
   readonly effects: Effects;
-  /** What the machines show on the stage. Only a run that the viewer simulated or replayed has this. */
+  /**
+   * The history of the machines' views, which the stage draws. Only a run that the viewer simulated or
+   * replayed has this.
+   */
   readonly views?: ViewHistory;
 }
 

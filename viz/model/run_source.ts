@@ -8,7 +8,7 @@ import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
 import { MessageError } from '../../sim/base/message.ts';
 
-/** Where to load the run from. */
+/** The source from which to load the run. */
 type RunSource =
   | { readonly kind: 'embedded'; readonly bytes: Uint8Array }
   | { readonly kind: 'url'; readonly url: string }

@@ -6,7 +6,7 @@ import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { appliedFaults } from './faults.ts';
 import type { RunModel } from './run_model.ts';
 
-/** What a link does to its messages: it drops all, holds them back, or stops only some types. */
+/** The way in which a link blocks its messages: it drops all, holds them back, or stops only some types. */
 export type Blockage = 'dropped' | 'held' | 'filtered';
 
 /** Endpoints that no other side can reach. */

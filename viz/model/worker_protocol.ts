@@ -56,7 +56,7 @@ export interface NearestRequest {
 }
 
 /**
- * Where a forked run's faults come from after the fork point, apart from those that the user injects: the
+ * The source of a forked run's faults after the fork point, apart from those that the user injects: the
  * parent's recorded schedule, nowhere, or the scenario's nemesis.
  */
 export type ForkRest = 'recorded' | 'nothing' | 'nemesis';
@@ -470,7 +470,7 @@ export interface Exhibit {
   readonly id: string;
   /** The bug's catalogue code, such as B1 or W1, or null for a synthetic bug. */
   readonly code: string | null;
-  /** Where the bug was reported, or 'none' for a synthetic bug. */
+  /** The source that reported the bug, or 'none' for a synthetic bug. */
   readonly source: string;
   readonly versions: string;
   readonly title: string;

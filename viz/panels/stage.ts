@@ -178,7 +178,7 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   return call === undefined ? '' : t`${name} asks them to store ${formatAssignment(call)}`;
 }
 
-/** What the stage needs to know of a lesson's current step. */
+/** A lesson's current step, as the stage sees it. */
 export interface StageStep {
   readonly title: string;
   /** Whether the learner has yet to answer its question. */
@@ -232,8 +232,8 @@ function filmMs(model: RunModel, fromNs: number, toNs: number): number {
 const [pulledMs, pullMin] = [2, 10];
 
 /**
- * What the user clicked in the animation: the machine `lane`, or its network link to the machine `to`. If the
- * user dragged the link, `delayMs` is the delay to inject.
+ * The target that the user clicked in the animation: the machine `lane`, or its network link to the machine
+ * `to`. If the user dragged the link, `delayMs` is the delay to inject.
  */
 export interface StageTarget {
   readonly lane: number;

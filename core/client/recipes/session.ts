@@ -39,7 +39,10 @@ export class Session {
     return state.kind === 'kept' && (yield* this.client.now()) < state.untilNs;
   }
 
-  /** When the last successful renewal runs out on the client's clock, or 0 if the session has ended. */
+  /**
+   * Returns the time at which the last successful renewal runs out on the client's clock, or 0 if the session
+   * has ended.
+   */
   *aliveUntilNs(): Task<number> {
     const state = yield* this.keeper.state();
     return state.kind === 'kept' ? state.untilNs : 0;

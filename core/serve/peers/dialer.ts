@@ -13,7 +13,7 @@ import type { NodeId, NodeIdTable } from '../../base/ids.ts';
 import type { MemberProgram } from '../../server/ports.ts';
 import { etcdVersion, minClusterVersion } from '../../version.ts';
 
-/** How a member identifies itself to its peers. */
+/** The identity that a member presents to its peers. */
 export interface PeerIdentity {
   readonly id: NodeId;
   readonly clusterId: bigint;

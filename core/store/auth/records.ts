@@ -16,7 +16,7 @@ import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /** The permission types, in the order of their protobuf enum values. */
 export const permissionTypes = ['READ', 'WRITE', 'READWRITE'] as const;
-/** What a permission allows. An unknown enum value is preserved as a number and grants nothing. */
+/** The access that a permission grants. An unknown enum value is preserved as a number and grants nothing. */
 export type PermissionType = (typeof permissionTypes)[number] | number;
 
 /**
@@ -142,7 +142,7 @@ const revisionKey = fromText('authRevision');
 /** The auth revision of a new store. 0 is reserved for unauthenticated requests. */
 const firstAuthRevision = 1;
 
-/** What the buckets auth, authUsers and authRoles hold. */
+/** The contents of the buckets auth, authUsers and authRoles. */
 export interface AuthState {
   readonly enabled: boolean;
   readonly revision: number;

@@ -24,8 +24,8 @@ export interface NewNode {
 }
 
 /**
- * Why a node cannot be created: an ancestor is a file, the path exists, or the path is a directory, which is
- * never replaced.
+ * The reason why a node cannot be created: an ancestor is a file, the path exists, or the path is a
+ * directory, which is never replaced.
  */
 type CreateFailure =
   | { readonly kind: 'notDirectory'; readonly at: ByteString }
@@ -160,7 +160,7 @@ export class Keyspace {
   }
 }
 
-/** Why a path lookup failed: a name is missing, or an ancestor is a file. */
+/** The reason why a path lookup failed: a name is missing, or an ancestor is a file. */
 interface LookupFailure {
   readonly kind: 'missing' | 'notDirectory';
   readonly at: ByteString;

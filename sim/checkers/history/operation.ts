@@ -36,7 +36,9 @@ export interface Operation<Input, Output> {
   readonly outcome: OperationOutcome<Output>;
 }
 
-/** How an operation ended. `fail` means that it had no effect. `unknown` means that it may have had one. */
+/**
+ * The outcome of an operation. `fail` means that it had no effect. `unknown` means that it may have had one.
+ */
 export type OperationOutcome<Output> =
   | { readonly status: 'ok'; readonly output: Output }
   /** Rejected, and certainly never applied. */

@@ -17,7 +17,8 @@ export type KvInput =
     };
 
 /**
- * What a compare-and-swap compares with: the value (null: the key is absent) or the mod revision (0: absent).
+ * The operand of a compare-and-swap's comparison: the value (null: the key is absent) or the mod revision (0:
+ * absent).
  */
 export type Expected = { readonly value: string | null } | { readonly modRevision: number };
 

@@ -24,7 +24,9 @@ import { windowAfter } from './window.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import { counted, indented, summaryOf } from '../history/messages.ts';
 
-/** Why a partition is not linearizable: messages for people, and operation ids for the viewer. */
+/**
+ * The evidence that a partition is not linearizable: messages for people, and operation ids for the viewer.
+ */
 export interface Explanation extends StructuredMessage {
   /** The partition's key. */
   readonly key: string;

@@ -445,8 +445,8 @@ function addOperation(table: RegisterTable, key: number, operation: KvOperation)
 type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput>;
 
 /**
- * What a completed operation shows about the prior value: equal or not equal to `value`. Null if it shows
- * nothing.
+ * Returns the constraint that a completed operation puts on the prior value: equal or not equal to `value`.
+ * Null if it shows nothing.
  */
 function found({ input, outcome }: KvOperation): { value: string | null; equal: boolean } | null {
   if (outcome.status !== 'ok') return null;

@@ -12,7 +12,7 @@ import { countText } from '../history/messages.ts';
 export interface HistoryCheck extends Property {
   /** `unknown` means that the checker could not decide. It is not a pass. */
   readonly status: 'passed' | 'violated' | 'unknown';
-  /** What was checked, or why the checker could not decide. */
+  /** A summary of the check, or the reason why the checker could not decide. */
   readonly detail: StructuredMessage;
 }
 

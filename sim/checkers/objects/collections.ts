@@ -93,7 +93,7 @@ export const fastCheckBag: FastCheck = (operations) => {
 
 // --- stacks
 
-/** When one value was pushed and popped. */
+/** The times at which one value was pushed and popped. */
 interface StackValue {
   readonly pushCall: number;
   readonly pushReturn: number;

@@ -68,7 +68,7 @@ interface Write extends Written {
   readonly step: number;
 }
 
-/** What a transaction has seen and written of one key so far. */
+/** One transaction's reads and writes of one key so far. */
 interface TransactionKeyState {
   /** The transaction's last read of the key before it first wrote the key. */
   read: Read | null;

@@ -25,9 +25,12 @@ import { ProcessMachine } from './process_machine.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 
-/** How a service's instance takes part in fault injection. The generic faults need none of this. */
+/**
+ * The hooks through which a service's instance takes part in fault injection. The generic faults need none of
+ * this.
+ */
 export interface FaultHooks<Verbs = unknown> {
-  /** What the service's own faults receive as their first argument. */
+  /** The first argument that the service's own faults receive. */
   readonly faultContext?: unknown;
   /**
    * Whether the service stands for a system that is not under test, as a stub does (default false). On its

@@ -56,7 +56,7 @@ export interface Runtime<Running extends Process = Process> {
   start(host: ProcessHost): Running;
 }
 
-/** What the world calls on a running process. */
+/** The handlers of a running process, which the world calls. */
 export interface Process {
   /** A datagram from the machine `from`. It may be late, duplicated or out of order. */
   onMessage?(message: unknown, from: number): unknown;
@@ -160,7 +160,7 @@ const timersAtOnceMax = 100_000;
 const framesShown = 4;
 const initialStatus: NodeStatus = { role: 'follower' };
 
-/** What distinguishes a process from the others of its machine. */
+/** The identity of a process among those of its machine. */
 interface ProcessIdentity {
   readonly name?: string | undefined;
   readonly incarnation?: number;

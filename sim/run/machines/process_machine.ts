@@ -27,7 +27,7 @@ import { type World, WorldEvent } from '../world/world.ts';
 /** Whether a process that exited by itself is restarted, one second later. */
 export type RestartPolicy = 'on-failure' | 'always' | 'never';
 
-/** How a machine supervises a process. */
+/** The options with which a machine supervises a process. */
 export interface SpawnOptions {
   /** Whether the process is restarted after it exits by itself (default `on-failure`). */
   readonly restart?: RestartPolicy | undefined;
@@ -39,7 +39,7 @@ export interface SpawnOptions {
   readonly version?: string | undefined;
 }
 
-/** What `spawn` put on one machine. It outlives the starts and ends of the process. */
+/** A handle to a process that `spawn` put on one machine. It outlives the starts and ends of the process. */
 export interface SpawnedProcess<Running extends Process = Process> {
   /** The machine that runs it. */
   readonly machine: VirtualMachine;

@@ -31,7 +31,7 @@ export interface ProcessesOptions {
 /** Options of `versions`. */
 export interface VersionsOptions extends ProcessesOptions {
   /**
-   * What changes the version. It is independent of the scenario's `nemesis`.
+   * The policy for changing versions. It is independent of the scenario's `nemesis`.
    *
    * - `upgrade` (default): each run upgrades the machines one by one, through all versions in order.
    * - `rollback`: the same, but half of the runs stop at some point of the last upgrade and roll it back.

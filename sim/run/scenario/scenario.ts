@@ -82,8 +82,8 @@ export interface Scenario<
    */
   readonly input?: InputArbitrary<Input>;
   /**
-   * What each client runs: a script, or an async module from `nodeWorkload`. Its operations are recorded as
-   * the history.
+   * The code that each client runs: a script, or an async module from `nodeWorkload`. Its operations are
+   * recorded as the history.
    */
   readonly workload?: Callback<PrimaryClient, Script> | WorkloadProgram;
   /** The script that the first client runs before the workload and the faults start. It has 30 s. */
@@ -144,7 +144,7 @@ export type Callback<Argument, Result> = { call(this: void, argument: Argument):
 export interface CompleteScenario<Of extends Machines = Machines> extends Scenario<Of> {
   /** The scenario's name in reports and traces. */
   readonly name: string;
-  /** What the scenario tests. */
+  /** A description of the behaviour that the scenario tests. */
   readonly description: string;
   /** The services, by name. */
   readonly machines: Of;
@@ -184,7 +184,7 @@ export interface Goal<Of extends Machines = Machines> {
   readonly isWatched?: boolean;
 }
 
-/** What the workload did. */
+/** The record of a run's workload. */
 export interface WorkloadRecord {
   /** In the order in which they were recorded. */
   readonly notes: readonly ClientNote[];
@@ -198,7 +198,7 @@ export interface WorkloadRecord {
   readonly idle: boolean;
 }
 
-/** What properties and checks can read. Reading never changes the run. */
+/** The view of a run that properties and checks receive. Reading never changes the run. */
 export interface RunState<Of extends Machines = Machines, Input = unknown>
   extends WorkloadRecord, WithInput<Input> {
   /** True virtual time. */

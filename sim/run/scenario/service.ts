@@ -35,7 +35,7 @@ import type { StructuredMessage } from '../../base/message.ts';
  * };
  */
 export interface Service<State = unknown, Client = never, Verbs = unknown> {
-  /** What it is, such as `etcd`. */
+  /** The type of the service, such as `etcd`. */
   readonly kind: string;
   /** The number of machines that boot. They are called `NAME-1`, `NAME-2`, ..., or `NAME` if there is one. */
   readonly members: number;
@@ -77,7 +77,7 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
 /** A service of any type. */
 export type AnyService = Service<unknown, unknown>;
 
-/** What a run depends on besides its scenario and its faults. Absent values are the scenario's. */
+/** The inputs of a run besides its scenario and its faults. Absent values are the scenario's. */
 export interface RunParameters {
   readonly seed: string;
   /** The size of the primary service. */
@@ -113,7 +113,7 @@ export type Finding =
   | { readonly message: string; readonly logs?: readonly LogRecord[] }
   | readonly Finding[];
 
-/** What a service gets to create its machines. */
+/** The argument of `Service.create`, with which a service creates its machines. */
 export interface ServiceContext extends MachineGroup {
   /** The state that all machines of the run share. */
   readonly world: World;
@@ -180,13 +180,13 @@ export interface CallDescription {
  */
 export interface ServiceStep {
   readonly event: number;
-  /** What the event's machine does, without its name. */
+  /** A description of the machine's action, without the machine's name. */
   readonly label: StructuredMessage;
 }
 
 /** A service in one run. */
 export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
-  /** What properties and checks read as `services.NAME`. */
+  /** The state that properties and checks read as `services.NAME`. */
   readonly state?: State;
   /**
    * The fields of `state` that are lists which only grow (default: none). A liveness property that reads only
@@ -198,7 +198,7 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
   /** Its own workload clients. They are used if `context.providesClients` is true. */
   readonly clients?: ClientPool<Client>;
   /**
-   * What a replay needs in order to get the same instance, such as the knobs that it drew.
+   * The options that a replay needs in order to get the same instance, such as the knobs that it drew.
    * @internal
    */
   readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported' | 'etcd'>;

@@ -91,7 +91,7 @@ export function none(items: object | string | null): void {
   throw Object.assign(new Error(finding.message), { finding: { ...finding, logs: list } });
 }
 
-/** What `none` and `unique` were given. */
+/** A record of the calls of `none` and `unique`. */
 interface Assertions {
   /** The empty values that `none` accepted. */
   readonly expectedEmpty: unknown[];

@@ -1,6 +1,6 @@
 /**
- * How long a correct system may need once the faults are healed. A sender that doubles its delay after every
- * failure has, after an outage of length D, a delay of up to D:
+ * Computes the time that a correct system may need once the faults are healed. A sender that doubles its
+ * delay after every failure has, after an outage of length D, a delay of up to D:
  *
  *     outage     |-----------------D-----------------|
  *     attempts   x x  x    x        x                x                                   ok

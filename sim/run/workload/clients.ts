@@ -128,7 +128,7 @@ export interface PendingOperation {
   readonly complete: (result: RequestResult, reason?: string) => void;
 }
 
-/** What a script yields to perform an operation. */
+/** The value that a script yields to perform an operation. */
 interface OperationWait {
   readonly kind: 'operation';
   readonly input: unknown;
@@ -141,7 +141,7 @@ function* perform<Value>(wait: OperationWait): Script<RequestResult<Value>> {
   return (yield { ...wait }) as RequestResult<Value>;
 }
 
-/** What a script yields to hand its client to a program. */
+/** The value that a script yields to hand its client to a program. */
 export interface ProgramWait {
   readonly kind: 'program';
   readonly start: (link: ClientLink) => RunningProgram;
@@ -177,7 +177,7 @@ interface ClientState {
   busyUntilNs: number;
   /** The number of pending operations. Only a program can have several. */
   pending: number;
-  /** Why its last operation did not succeed, if that is known. */
+  /** The reason why its last operation did not succeed, if that is known. */
   reason: string | undefined;
   /** The program that its process runs, if any. */
   program: RunningProgram | null;

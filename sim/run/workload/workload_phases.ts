@@ -1,5 +1,5 @@
 /**
- * What the clients do before and after the workload:
+ * Runs the clients' phases before and after the workload:
  *
  *     setup          c1       ----|
  *     workload       c1..cN        |------ faults ------|-- recovery --|

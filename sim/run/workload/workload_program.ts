@@ -72,7 +72,10 @@ export function* programScript(
  */
 const delayNsMin = nsPerMs;
 
-/** What a program can do in one phase. Each callback runs in an event of its own. */
+/**
+ * The client through which a program performs operations and sleeps, during one phase. Each callback runs in
+ * an event of its own.
+ */
 export class ProgramClient {
   private readonly link: ClientLink;
   private readonly limit: OperationLimit | undefined;

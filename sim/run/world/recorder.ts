@@ -13,7 +13,7 @@ import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { locate } from './location.ts';
 
-/** When something happened that is not a trace event. */
+/** The time and order of an occurrence that is not a trace event. */
 export interface Moment {
   readonly atNs: number;
   /** Its place among the trace's events: 7.5 is after event 7 and before event 8. */
@@ -48,7 +48,10 @@ export interface ByteStream {
 /** Header names and values. */
 export type HeaderList = readonly (readonly [string, string])[];
 
-/** What a runtime knows about one of its process's HTTP or gRPC calls. It reports each fact as it learns it. */
+/**
+ * The facts that a runtime knows about an HTTP or gRPC call of its process. It reports each fact as it learns
+ * it.
+ */
 export interface CallFacts {
   readonly description?: string;
   /** The local port of the connection that carries it. */
@@ -59,7 +62,7 @@ export interface CallFacts {
   readonly responseHeaders?: HeaderList;
   /** Set if the call is a SQL statement. */
   readonly sql?: SqlFacts;
-  /** How it ended for the caller. */
+  /** The outcome that the caller saw. */
   readonly outcome?: { readonly status: (typeof statusNames)[number]; readonly text: string };
 }
 
@@ -75,7 +78,7 @@ export interface RecordedCall extends Moment {
   ended?: Moment;
 }
 
-/** What a property read: the lines of a log topic, a file, or the result of a SQL query. */
+/** One read by a property: the lines of a log topic, a file, or the result of a SQL query. */
 export type StateRead =
   { readonly topic: string } | { readonly lane: number; readonly path: string } | { readonly sql: string };
 
@@ -114,7 +117,7 @@ export class Recorder {
   readonly serviceEvents: RecordedServiceEvent[] = [];
   /** By property id: what its last failing call read. */
   readonly failedReads = new Map<string, readonly StateRead[]>();
-  /** What the property that is being evaluated has read so far. */
+  /** The reads so far of the property that is being evaluated. */
   reads: StateRead[] = [];
   /** Whether runtimes should report source lines, which is the expensive part. */
   readonly hasSources: boolean;

@@ -81,7 +81,7 @@ export interface NodeState<Running extends Program = Program> {
   readonly number: number;
   /** Whether the program is running. A paused program is up. */
   readonly isUp: boolean;
-  /** What the program returned at its last boot. Null while the machine is down. */
+  /** The value that the program returned at its last boot. Null while the machine is down. */
   readonly program: Running | null;
   /** The status that the program last passed to `Machine.show`. */
   readonly status: NodeStatus;

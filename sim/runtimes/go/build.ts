@@ -35,7 +35,7 @@ import { copyWorkspace, findWorkspace } from './workspace.ts';
 
 /** A program that is ready to run. */
 export interface GoBuild {
-  /** What was built: an absolute directory, or `package@version`. */
+  /** The source of the build: an absolute directory, or `package@version`. */
   readonly program: string;
   /** The first 16 hex digits of the module's SHA-256 hash. */
   readonly hash: string;
@@ -49,7 +49,7 @@ export interface GoBuild {
   readonly ownPackages: ReadonlySet<string>;
 }
 
-/** Where the compiler runs, and what it builds there. */
+/** The directory in which the compiler runs, and the package that it builds there. */
 interface Target {
   readonly directory: string;
   readonly package: string;

@@ -1,11 +1,13 @@
-/** What the system calls of one Go process share: its descriptors, and the way to block a goroutine. */
+/**
+ * The state that the system calls of one Go process share: its descriptors, and the way to block a goroutine.
+ */
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Memory } from './wasm.ts';
 
 /** WASI's file types. */
 export const FileTypes = { device: 2, directory: 3, file: 4, socket: 6, symlink: 7 } as const;
 
-/** What a descriptor refers to. Its methods return an error number, or 0. */
+/** The open file, socket or other object behind a descriptor. Its methods return an error number, or 0. */
 export interface Descriptor {
   readonly type: number;
   /** Whether Go's poller waits for it after EAGAIN. */

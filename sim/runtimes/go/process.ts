@@ -16,7 +16,7 @@ import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
 import { Errno, type Imports, Memory, wasm, wasmPageBytes } from './wasm.ts';
 
-/** What a process is started with, and where it reports. */
+/** The program, arguments and environment of a Go process, and the callbacks through which it reports. */
 export interface GoStart {
   readonly build: GoBuild;
   /** The command line, with the program's name first. */
@@ -51,7 +51,7 @@ export class GoProcess implements Process, Kernel {
   private readonly symbols: Symbols;
   private readonly scheduler: GoScheduler;
   private resume: () => void;
-  /** What Go has printed since it began to die, or null. */
+  /** The lines that Go has printed since it began to crash, or null before that. */
   private crashReport: string[] | null = null;
   /** Go prints this line before it begins to die. */
   private fatalError: string | null = null;

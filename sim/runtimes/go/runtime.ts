@@ -18,7 +18,7 @@ import { GoProcess } from './process.ts';
 /** A value, or a function that returns it at each start. */
 type PerStart<Value> = Value | ((host: ProcessHost) => Value);
 
-/** What a `GoRuntime` runs. */
+/** The program that a `GoRuntime` runs, and its settings. */
 export interface GoRuntimeOptions {
   readonly build: GoBuild;
   /** The arguments after the program's name (default: none). */

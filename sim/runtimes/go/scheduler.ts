@@ -45,7 +45,7 @@ export class GoScheduler {
   private readonly runTurn: () => void;
   private readonly order: RandomStream;
   private readonly lateness: RandomStream;
-  /** What `poll` has yet to return. */
+  /** The queue of events that `poll` has yet to return. */
   private readonly events: number[] = [];
   /** The results of completed operations, by goroutine. */
   private readonly results = new Map<number, number>();

@@ -32,7 +32,7 @@ export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'r
    * starts any later never runs and never resolves.
    */
   readonly over: boolean;
-  /** What an operation's function returns if the operation certainly had no effect. */
+  /** The value for an operation's function to return if the operation certainly had no effect. */
   readonly refused: typeof refused;
   /**
    * Calls `perform` and records it as one operation of the history. The model gets `input`, and the value of

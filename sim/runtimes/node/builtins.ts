@@ -1,6 +1,7 @@
 /**
- * What `require` returns for Node's built-in modules. By default that is the worker thread's own instance,
- * which all processes share. `defineBuiltin` gives each process its own exports instead.
+ * Provides the exports that `require` returns for Node's built-in modules. By default they are the worker
+ * thread's own instance, which all processes share. `defineBuiltin` gives each process its own exports
+ * instead.
  */
 import type * as Crypto from 'node:crypto';
 import type * as Util from 'node:util';

@@ -12,7 +12,7 @@ import { getTsconfig } from 'get-tsconfig';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { cachedOnDisk, contentHash } from './disk_cache.ts';
 
-/** What to bundle, and where the result will run. */
+/** The entry module to bundle, and the environment in which the result will run. */
 export interface BundleRequest {
   /** The absolute path of the entry module. */
   readonly file: string;

@@ -91,7 +91,7 @@ interface FetchMessage {
   };
 }
 
-/** What Node and undici publish on their diagnostics channels. */
+/** The messages that Node and undici publish, by diagnostics channel. */
 interface Diagnostics {
   'http.client.request.start': {
     readonly request: http.ClientRequest & { readonly res?: http.IncomingMessage };

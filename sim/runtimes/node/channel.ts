@@ -13,7 +13,7 @@ const pollMs = 500;
 /** The real functions, which the worker thread replaces for its programs. */
 const { notify, wait } = Atomics;
 
-/** What each thread gets to create its channel. */
+/** The port and the shared memory from which a thread creates its `Channel`. */
 export interface ChannelEnd {
   readonly port: MessagePort;
   readonly shared: Int32Array;

@@ -62,7 +62,7 @@ const asyncHooks = requireInternal('internal/async_hooks') as {
 };
 /** Runs the pending ticks and Promises, as Node does between two callbacks of a phase. */
 const runTicks = Reflect.get(thread, '_tickCallback') as () => void;
-/** Where each interval was set, for the log if it keeps its process alive after SIGTERM. */
+/** The stack at which each interval was set, for the log if it keeps its process alive after SIGTERM. */
 const origins = new WeakMap<object, Error>();
 
 /** Returns a process's loop. Use it through `process.own`. */

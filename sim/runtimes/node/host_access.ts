@@ -2,8 +2,8 @@
  * Closes the remaining routes from a program to the real disk, network and process. This guards against
  * accidents. It is not a security sandbox: all code shares one realm with the runtime.
  *
- * What libraries probe for throws an error that they can catch, and the run gets a warning. What a program
- * cannot do without fails the run.
+ * A probe for an optional feature, such as a native add-on, throws an ordinary error that the library can
+ * catch, and the run gets a warning. The use of a feature that a program cannot do without fails the run.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';

@@ -27,7 +27,7 @@ export function requireInternal(id: string): unknown {
   return requireReal(id.startsWith('internal/') ? id : `node:${id}`);
 }
 
-/** What a private instance of one of Node's modules sees. Each part defaults to the thread's own. */
+/** The environment of a private instance of one of Node's modules. Each part defaults to the thread's own. */
 export interface BuiltinEnvironment {
   /** Answers the module's `require` calls. It returns undefined for the thread's instance. */
   readonly modules?: (id: string) => unknown;

@@ -102,7 +102,7 @@ export interface Toggle {
   leave(): void;
 }
 
-/** What one process has changed. */
+/** One process's changes to the objects that all processes share. */
 class Overlay {
   readonly reached = new Set<Watched>();
   readonly roots = new Set<unknown>();

@@ -109,7 +109,10 @@ export class NodeProcess {
   /** The loaded files, by the path that stack traces show. */
   readonly scripts = new Map<string, Script>();
   readonly activeHandles = new Set<ActiveHandle>();
-  /** What Node's native code does after the `exit` event, as with atexit(3). A fatal signal skips it. */
+  /**
+   * The callbacks that stand for Node's native cleanup after the `exit` event, as with atexit(3). A fatal
+   * signal skips them.
+   */
   readonly atExit: (() => void)[] = [];
   /**
    * Callbacks that free resources which Node would otherwise retain, such as HTTP parsers. They run once,

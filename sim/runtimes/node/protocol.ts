@@ -27,7 +27,7 @@ export interface ProgramOptions {
   readonly env: Readonly<Record<string, string>>;
   /** See `NodeOptions.replace`. */
   readonly replace?: Readonly<Record<string, string>>;
-  /** What a child of `program` runs instead of it. See `childProgram`. */
+  /** The code that a child process or thread runs instead of `program`. See `childProgram`. */
   readonly child?: {
     readonly entry: string;
     readonly source?: string;
@@ -40,7 +40,10 @@ export interface ProgramFiles extends Pick<ProgramOptions, 'replace'> {
   readonly files?: Readonly<Record<string, string>>;
 }
 
-/** What a process executes: a user's program, or a built-in one that the worker's entry point registers. */
+/**
+ * The code that a process executes: a user's program, or a built-in one that the worker's entry point
+ * registers.
+ */
 export type Executable =
   | (ProgramOptions & {
       /** Whether the module exports the functions of a workload. */
@@ -48,7 +51,7 @@ export type Executable =
     })
   | { readonly builtIn: string };
 
-/** What a child process or a worker thread inherits, besides its program and environment. */
+/** The settings that a child process or a worker thread inherits, besides its program and environment. */
 export interface ChildSetup {
   readonly cwd: string;
   readonly execArgv: readonly string[];
@@ -67,7 +70,7 @@ export interface ChildSetup {
   };
 }
 
-/** What the worker needs to create a process. */
+/** The description from which the worker creates a process. */
 export interface ProcessSpec {
   /** The id of the run that the process belongs to. */
   readonly session: number;
@@ -77,7 +80,7 @@ export interface ProcessSpec {
   readonly randomPath: string;
   readonly executable: Executable;
   readonly child?: ChildSetup | undefined;
-  /** What the run's recorder wants to know, if it has one. */
+  /** The level of detail that the run's recorder captures. Absent if the run has no recorder. */
   readonly capture?: 'sources' | 'messages' | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * What a process's SQLite needs from the simulation's thread besides files: the tracing of statements, and the pages
- * of the WAL index (the `-shm` file), which the processes of a machine map into their memory.
+ * The calls that a process's SQLite makes to the simulation's thread, besides file I/O. They trace
+ * statements, and share the pages of the WAL index (the `-shm` file), which the processes of a machine map
+ * into their memory.
  *
  * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process to open
  * a database truncates the index and rebuilds it.

@@ -21,7 +21,7 @@ export interface Futex {
   readonly byteOffset: number;
 }
 
-/** What `Atomics.wait` returns after it has waited. */
+/** The result of an `Atomics.wait` that had to wait. */
 export type WaitResult = 'ok' | 'timed-out';
 
 interface Waiter extends Futex {
@@ -77,7 +77,7 @@ export class ThreadHost extends ProcessHost {
   }
 }
 
-/** What the threads of one process share. */
+/** The state that the threads of one process share. */
 export class ThreadGroup {
   /** The worker threads that are running, by thread id. */
   readonly workers = new Map<number, ThreadHost>();

@@ -13,10 +13,13 @@ import { RemoteProcess } from './remote_process.ts';
 import { latencyNsMax, type Port, type PortMessage, PortTable } from './task_ports.ts';
 import { type Futex, ThreadGroup, ThreadHost, type WaitResult } from './task_threads.ts';
 
-/** Where a new task's stdout or stderr goes: nowhere, where its parent's stream 1 or 2 goes, or to a port. */
+/**
+ * The destination of a new task's stdout or stderr: nowhere, the destination of its parent's stream 1 or 2,
+ * or a port.
+ */
 export type Redirection = 'ignore' | 1 | 2 | { readonly port: number };
 
-/** What a program asks for when it starts a child process or a thread. */
+/** A program's request to start a child process or a thread. */
 export interface SpawnRequest {
   readonly executable: Executable;
   readonly setup: ChildSetup;
@@ -25,7 +28,10 @@ export interface SpawnRequest {
   readonly ports: readonly number[];
 }
 
-/** What a parent learns of its child. `signal` is the number of the signal that ended it, or 0. */
+/**
+ * A notification to a parent that its child has started or exited. `signal` is the number of the signal that
+ * ended it, or 0.
+ */
 export type ChildEvent = [type: 'online' | 'exit', code: number, signal: number];
 
 /** The calls that write to stdout and stderr. */

@@ -26,7 +26,7 @@ const directoryEntry: ImageEntry = { isDirectory: true, size: 0 };
 /** The number of images that a thread keeps in memory. */
 const cachedImagesMax = 8;
 const cachedImages = new Map<string, FileImage>();
-/** What is mounted on each machine that has run a program. */
+/** The mounted image of each machine that has run a program. */
 const mounted = new WeakMap<VirtualMachine, FileImage>();
 
 /** An immutable tree of files. */

@@ -58,7 +58,7 @@ const systemCalls: SystemCalls = {
   ...signalCalls,
 };
 
-/** What a thread keeps of an engine between runs. */
+/** An engine's files and compiled programs, which a thread caches between runs. */
 class LoadedEngine {
   readonly files: FileImage;
   private readonly engine: Engine;

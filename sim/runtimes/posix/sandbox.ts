@@ -36,7 +36,9 @@ function runWorldUntil(world: World, isDone: () => boolean, timeoutNs: number): 
  * where the world is not running already: with a sandbox, in `finalReads` or in a check.
  */
 export class BlockingConnection {
-  /** Why the connection failed, such as ECONNREFUSED, or null. ETIMEDOUT stands for the timeout too. */
+  /**
+   * The error code of the connection, such as ECONNREFUSED, or null. ETIMEDOUT stands for the timeout too.
+   */
   error: string | null = null;
   private readonly world: World;
   private readonly host: ProcessHost;
@@ -104,7 +106,7 @@ export interface SandboxOptions {
   readonly clockOffsetNs?: number;
 }
 
-/** What a command did. */
+/** The exit code and output of a finished command. */
 export interface CommandResult {
   /** The exit code. As in a shell, 128 + N means that signal N ended the process. */
   readonly code: number;

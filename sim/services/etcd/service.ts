@@ -60,7 +60,9 @@ export interface EtcdOptions extends MemberSettings {
   readonly version?: string | readonly string[];
   /** Further versions of upstream etcd, which `nemesis.upgrade` can install (default: none). */
   readonly upgrades?: readonly string[];
-  /** Why the scenario needs detcd's own etcd. With `--etcd`, it is then reported as not applicable. */
+  /**
+   * The reason why the scenario needs detcd's own etcd. With `--etcd`, it is then reported as not applicable.
+   */
   readonly builtInOnly?: string;
 }
 

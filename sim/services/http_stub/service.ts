@@ -40,7 +40,7 @@ export interface StubRequest {
   readonly atMs: number;
 }
 
-/** What a stub's handler returns. */
+/** The HTTP response that a stub's handler returns. */
 export interface StubResponse {
   /** The HTTP status code (default 200). */
   readonly status?: number;
@@ -88,7 +88,7 @@ export interface HttpStubOptions<State = undefined> {
   readonly ports?: readonly number[];
 }
 
-/** What properties read of a stub as `services.NAME`. */
+/** The state of a stub, which properties read as `services.NAME`. */
 export interface HttpStubState<State = undefined> {
   /** All requests so far, in the order of their arrival. */
   readonly requests: readonly ReceivedRequest[];

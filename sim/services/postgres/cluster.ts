@@ -40,7 +40,7 @@ import {
 } from './server.ts';
 import { StatementTap } from './statement_tap.ts';
 
-/** What a cluster is made from. */
+/** The configuration of a primary and its replicas. */
 export interface ClusterOptions extends ServerOptions {
   /** The files after the setup. */
   readonly image: FileImage;

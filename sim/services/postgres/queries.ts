@@ -25,7 +25,7 @@ export interface QueryOptions {
   readonly database?: string;
 }
 
-/** What properties read of `postgres()` as `services.NAME`. */
+/** The state of `postgres()`, which properties read as `services.NAME`. */
 export interface PostgresState {
   /** The name of the primary's machine. It changes at a failover. */
   readonly primary: string;

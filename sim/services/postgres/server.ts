@@ -1,5 +1,5 @@
 /**
- * How one Postgres server is started: its files, its configuration and its command line.
+ * Prepares the start of one Postgres server: its files, its configuration and its command line.
  *
  *     /data/postgres                      the data directory
  *     /etc/postgresql/postgresql.conf     initdb's settings, then detcd's defaults, then the user's
@@ -14,7 +14,7 @@ import { postgresPort } from './protocol.ts';
 /** Server settings by name, as in postgresql.conf. */
 export type PostgresSettings = Readonly<Record<string, string | number | boolean>>;
 
-/** What all servers of a service have in common. */
+/** The options that all servers of a service share. */
 export interface ServerOptions {
   /** The superuser. */
   readonly user: string;
@@ -23,7 +23,7 @@ export interface ServerOptions {
   readonly settings: PostgresSettings;
 }
 
-/** What distinguishes one start of a server. */
+/** The options that may differ between the starts of one server. */
 export interface ServerStart {
   readonly dataDirectory?: string;
   /** Settings that the server reads again on SIGHUP. */

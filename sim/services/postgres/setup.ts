@@ -28,7 +28,7 @@ export interface InlineSql {
 export type SetupStep = string | InlineSql | AnyService;
 
 interface Script {
-  /** How an error names it. */
+  /** Its name in error messages. */
   readonly name: string;
   readonly text: string;
 }

@@ -48,7 +48,7 @@ interface Batch {
   /** The number of executions that the server has completed. */
   completed: number;
   isSimple?: true;
-  /** What it parsed last, to be blamed for an error if it executes nothing. */
+  /** The statement that it parsed last, which an error is attributed to if it executes nothing. */
   parsed?: { readonly text: string; readonly request: ByteRange };
 }
 
@@ -75,7 +75,7 @@ export class StatementTap implements ConnectionTap {
   private state: 'starting' | 'started' | 'stopped' = 'starting';
   /** The server declines each request for encryption with a single byte. */
   private declines = 0;
-  /** Where the bytes of the next statement, and of the next result, start. */
+  /** The stream offsets at which the next statement and the next result start. */
   private requestStart = 0;
   private responseStart = 0;
 

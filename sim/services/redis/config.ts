@@ -43,7 +43,7 @@ export type RedisSettings = RedisOptions & Required<Omit<RedisOptions, 'password
 export const serverPort = 6379;
 /** The port of every Sentinel. */
 export const sentinelPort = 26_379;
-/** Where a machine has the configuration, the RDB snapshot and the append-only files. */
+/** The directory that holds a machine's configuration, RDB snapshot and append-only files. */
 export const dataDirectory = '/data/valkey';
 
 const primaryName = 'mymaster';

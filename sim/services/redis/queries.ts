@@ -17,7 +17,7 @@ export interface RedisCommandOptions {
   readonly machine?: string;
 }
 
-/** What properties read of `redis()` as `services.NAME`. */
+/** The state of `redis()`, which properties read as `services.NAME`. */
 export interface RedisState {
   /** The name of the running primary that was promoted last. Undefined while there is none. */
   readonly primary: string | undefined;

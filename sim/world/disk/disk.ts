@@ -43,7 +43,7 @@ import {
   VirtualDirectory,
 } from './names.ts';
 
-/** What a virtual disk needs from the world: a clock, a scheduler and trace hooks. */
+/** The world's interface for a virtual disk: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
   nowNs(): number;
   /**
@@ -647,7 +647,7 @@ export interface SyncCompletion {
   readonly error: DiskErrorCode | null;
 }
 
-/** What a crash did to the unsynced data. */
+/** The effect of a crash on the unsynced data. */
 export interface CrashOutcome {
   /** The mode that was applied. Never 'random'. */
   readonly mode: CrashMode;

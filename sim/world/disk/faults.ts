@@ -121,8 +121,8 @@ export function isUnder(path: string, folder: string): boolean {
 }
 
 /**
- * What a power loss does to unsynced data: keep all of it, drop all of it, keep random parts, or one of these
- * at random.
+ * The effect of a power loss on unsynced data: keep all of it, drop all of it, keep random parts, or one of
+ * these at random.
  */
 export type CrashMode = 'keep' | 'drop' | 'tear' | 'random';
 
@@ -154,7 +154,7 @@ export type DiskFaultKind =
   | 'wipe';
 
 /**
- * What a fault does to a member's copy of the log:
+ * The effect of a fault on a member's copy of the log:
  *
  * - `delays`: the copy is intact, but slower to reach.
  * - `stops`: the member detects the fault and stops, or cannot start. The copy is unavailable, but the member
@@ -167,9 +167,9 @@ export type DiskFaultKind =
 type Harm = 'delays' | 'stops' | 'forgets' | 'corrupts';
 
 /**
- * What each kind of fault does to a member's copy of the log. Misdirected writes, stale reads and wipes count
- * as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a write
- * that a power loss interrupted, and a wiped disk looks like a new one.
+ * The effect of each kind of fault on a member's copy of the log. Misdirected writes, stale reads and wipes
+ * count as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a
+ * write that a power loss interrupted, and a wiped disk looks like a new one.
  */
 export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
   slow: 'delays',
@@ -189,7 +189,7 @@ export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
 };
 
 /**
- * What can damage a member's copy of the log: a disk fault, or one of the consequences listed below.
+ * A cause of damage to a member's copy of the log: a disk fault, or one of the consequences listed below.
  *
  * @useDeclaredType
  */

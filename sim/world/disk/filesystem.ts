@@ -77,8 +77,8 @@ export interface OpenOptions {
 }
 
 /**
- * What a filesystem needs from the process that uses it. Each `cause` is the id of the trace event that
- * caused the callback.
+ * The process that uses a filesystem, as the filesystem sees it. Each `cause` is the id of the trace event
+ * that caused the callback.
  */
 export interface FileSystemOwner {
   readonly machine: {

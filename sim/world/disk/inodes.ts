@@ -101,7 +101,7 @@ interface LowerFile {
   bytes?: Uint8Array;
 }
 
-/** What the filesystem knows of a node besides its contents. */
+/** The metadata of a file or directory. */
 export interface Inode extends FileAttributes {
   type: FileType;
   /** 0 until `numberOf` is called. */

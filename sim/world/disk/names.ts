@@ -10,7 +10,7 @@ import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Random } from '../../../core/ports.ts';
 import type { VirtualFile } from './files.ts';
 
-/** What a name refers to. */
+/** The file or directory that a name refers to. */
 export type Node = VirtualFile | VirtualDirectory;
 
 /** A directory in two versions: `live` is what lookups see, and `durable` is what a crash leaves. */

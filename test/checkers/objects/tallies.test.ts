@@ -22,7 +22,7 @@ interface Row {
 }
 
 interface GuaranteeDefinition {
-  /** What a read returns, given the values written so far. */
+  /** Returns the result of a read, given the values written so far. */
   readonly shows: (written: number[], draw: Draw) => readonly number[];
   readonly holds: (writes: readonly Row[], reads: readonly Row[]) => boolean;
   readonly verbs?: readonly [write: string, read: string];

@@ -13,8 +13,8 @@ import type { KeyOrder } from '../../../sim/checkers/transactions/versions.ts';
 const [ww, wr, rw, order] = [1, 2, 4, 8];
 
 /**
- * What each isolation level forbids. `kinds` are the dependency edges that must not form a cycle. A level is
- * also violated by any single bad read whose rank (see `misreadRank`) is at most `misread`.
+ * The anomalies that each isolation level forbids. `kinds` are the dependency edges that must not form a
+ * cycle. A level is also violated by any single bad read whose rank (see `misreadRank`) is at most `misread`.
  */
 const rules = [
   { name: 'read uncommitted', misread: 0, kinds: ww | order, isApart: false },

@@ -1,4 +1,4 @@
-/** What needs a process of its own: the watchdog, and memory. */
+/** Tests of the Go runtime that need a process of their own: the watchdog, and memory. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';

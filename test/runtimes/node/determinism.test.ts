@@ -1,4 +1,4 @@
-/** What a program can observe depends on the seed, and not on the host or on earlier runs. */
+/** Checks that a program's observations depend on the seed, and not on the host or on earlier runs. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -33,7 +33,10 @@ const wasm = Reflect.get(globalThis, 'WebAssembly') as {
   Memory: new (limits: { initial: number }) => LinearMemory;
 };
 
-/** What a routine runs on. `once` performs an effect, or after a rewind returns its earlier result. */
+/**
+ * The processor that a routine runs on. `once` performs an effect, or after a rewind returns its earlier
+ * result.
+ */
 interface Processor {
   readonly memory: LinearMemory;
   readonly stackPointer: { value: number };

@@ -1,4 +1,4 @@
-/** What Postgres guarantees must hold under faults, and what it does not guarantee must be found. */
+/** Checks that Postgres' guarantees hold under faults, and that the anomalies that it allows are found. */
 import { describe, expect, it } from 'vitest';
 import { calls, checkIsolation, type TransactionStep, virtualTime } from '../../../sim/api/checkers.ts';
 import type { NemesisOptions } from '../../../sim/faults/default_nemesis.ts';

@@ -1,4 +1,4 @@
-/** What `redis()` does without an engine: its options, and the tracing of its protocol. */
+/** Tests the parts of `redis()` that need no engine: its options, and the tracing of its protocol. */
 import { expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
 import { describeCommand, readResp, RespPairing, type RespFrame } from '../../../sim/explain/resp.ts';

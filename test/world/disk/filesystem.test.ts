@@ -1,6 +1,6 @@
 /**
- * What the file system calls leave on the disk. test/runtimes/node/fs.test.ts compares their results with
- * Linux.
+ * Tests the effects of file system calls on the disk. test/runtimes/node/fs.test.ts compares their results
+ * with Linux.
  */
 import { describe, expect, it } from 'vitest';
 import type { DiskErrorCode } from '../../../core/ports.ts';

@@ -26,7 +26,7 @@ import { onProcessStart, signalNameOf } from '../process_object.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from '../tasks.ts';
 
-/** What Node passes to the native `spawn`. */
+/** The options that Node passes to the native `spawn`. */
 interface SpawnOptions {
   readonly file: string;
   /** The first is the program's name. */

@@ -42,14 +42,14 @@ const { serializeError, deserializeError } = requireInternal('internal/error_ser
   readonly deserializeError: (bytes: Uint8Array) => unknown;
 };
 
-/** What a new worker gets from the thread that starts it, in one structured clone. */
+/** The data that a new worker gets from the thread that starts it, in one structured clone. */
 interface Inheritance {
   readonly workerData: unknown;
   readonly environmentData: Map<unknown, unknown>;
   readonly resourceLimits: object;
 }
 
-/** What `worker_threads` tells the current thread about itself. */
+/** Returns the values of `worker_threads` that describe the current thread. */
 function threadOf({ spec }: NodeProcess) {
   const thread = spec.child?.thread;
   const inherited = thread && (unpack(thread.inheritance).value as Inheritance);

@@ -13,7 +13,7 @@ import type { RandomStream } from '../../../world/random.ts';
 import type { NodeProcess } from '../process.ts';
 import { fileError } from './errors.ts';
 
-/** What a job waits for between two system calls: a delay in nanoseconds, or the sync of a descriptor. */
+/** A job's wait between two system calls: a delay in nanoseconds, or the sync of a descriptor. */
 export type Wait = number | { readonly descriptor: number; readonly syscall: 'fsync' | 'fdatasync' };
 
 /** One libuv request, as a generator of its waits. A failed sync is thrown into it. */

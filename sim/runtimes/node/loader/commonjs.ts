@@ -44,7 +44,7 @@ export interface ModuleClass {
   [makeRequire](module: CommonJsModule): Callback;
 }
 
-/** What `Module` needs from its process's loader. */
+/** The loader's interface for `Module`. */
 export interface CommonJsHost {
   readonly process: NodeProcess;
   readonly resolver: Resolver;

@@ -99,7 +99,7 @@ async function* oneGeneratorStep(): AsyncGenerator<undefined> {
   yield;
 }
 
-/** What an ES module needs from its process's loader. */
+/** The loader's interface for one ES module. */
 export interface EsModuleHost {
   readonly filename: string;
   readonly compiled: CompiledModule;

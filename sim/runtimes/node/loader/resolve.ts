@@ -17,10 +17,13 @@ import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { needsSwc, type Source, tsconfigOf } from './compile.ts';
 
-/** What a machine has at a path. `lower` means that the real project decides. */
+/**
+ * The entry at a path on a machine: a directory, a file's contents, or null if there is none. `lower` means
+ * that the real project decides.
+ */
 export type PeekResult = 'lower' | 'directory' | Uint8Array | null;
 
-/** How a module is requested. It selects the conditions of a package's `exports`. */
+/** The way in which a module is requested. It selects the conditions of a package's `exports`. */
 export type RequestKind = 'require' | 'import';
 
 /** The parts of a package.json that the loader reads. */

@@ -84,7 +84,9 @@ export abstract class StreamHandle extends JSStream {
   protected isClosed = false;
   /** Node appends this to the message of a write's error. */
   protected errorDetail: string | undefined;
-  /** What has been received and not yet passed on: bytes, or a negative error number, which may be EOF. */
+  /**
+   * The received items that have yet to be passed on: bytes, or a negative error number, which may be EOF.
+   */
   private readonly inbox: (Uint8Array | number)[] = [];
   private readBytesMax = Infinity;
   private writtenBytes = 0;

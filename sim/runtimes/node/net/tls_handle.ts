@@ -98,7 +98,7 @@ export class TlsHandle extends StreamHandle {
   private context: SecureContext;
   private readonly isServer: boolean;
   private state: 'handshake' | 'established' | 'failed' = 'handshake';
-  /** What has arrived during the handshake, with one byte per character. */
+  /** The bytes received during the handshake, with one byte per character. */
   private received = '';
   private peer: Hello | null = null;
   private servername: string | undefined;

@@ -51,7 +51,7 @@ function requireString(value: unknown): void {
   if (typeof value !== 'string') throw new TypeError('Expected first argument to be a string');
 }
 
-/** What a database and its statements share. */
+/** The state that a database and its statements share. */
 class DatabaseState {
   readonly connection: Connection;
   safeIntegers = false;
@@ -154,7 +154,7 @@ function bindArguments(statement: Statement, args: readonly unknown[]): void {
   if (anonymous.length > 0) throw new RangeError('Too few parameter values were provided');
 }
 
-/** What `db.prepare` returns. */
+/** A prepared statement, as `db.prepare` returns it. */
 class PreparedStatement {
   readonly reader: boolean;
   readonly readonly: boolean;

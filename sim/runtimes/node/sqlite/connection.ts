@@ -30,7 +30,7 @@ const tracedLengthMax = 2048;
 /** The last key of a connection or of a statement's execution. */
 let lastKey = 0;
 
-/** How to open a connection. */
+/** The options for opening a connection. */
 export interface ConnectionOptions {
   readonly path: string;
   /** A sum of `OpenMode` flags. */
@@ -100,10 +100,10 @@ export class Connection {
   readonly key = ++lastKey;
   /** The `sqlite3*`, or 0 once it is closed. */
   handle: number;
-  /** What must be released before the connection closes: statements, sessions and backups. */
+  /** Callbacks that release the statements, sessions and backups before the connection closes. */
   readonly dependents = new Set<() => void>();
   private readonly createError: ConnectionOptions['createError'];
-  /** What a function of the program threw while SQLite was calling it. */
+  /** The error that a function of the program threw while SQLite was calling it. */
   private thrown: { readonly error: unknown } | null = null;
 
   /** Throws the API's error if the database cannot be opened. */

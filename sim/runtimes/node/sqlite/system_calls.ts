@@ -42,7 +42,9 @@ interface Mapping {
   readonly synced: Buffer;
 }
 
-/** What the system calls need from the module's exports, which exist only after its imports. */
+/**
+ * The module's allocator, for the system calls. It is one of the exports, which exist only after the imports.
+ */
 export interface Allocator {
   allocateAligned(alignment: number, length: number): number;
 }

@@ -12,8 +12,10 @@ const noHang = 1;
 /** V8's own stack is not larger than the upper limit, so a thread could not use more. */
 const threadStackBytes = { min: 256 * 1024, max: 1024 * 1024 };
 /**
- * In PostgreSQL's recursions, a call stack that Asyncify saves in this size takes at most 715 of V8's 984 KB.
- * Its isolation test subxid-overflow needs more than 128 KB.
+ * The size of a call stack, as Asyncify saves it, above which `isStackLow` tells the program to stop
+ * recursing. It must be low enough for V8's own stack of 984 KB not to overflow first: at this limit,
+ * PostgreSQL's recursions use at most 715 KB of that. It must also exceed 128 KB, which is too little for
+ * PostgreSQL's isolation test subxid-overflow.
  */
 const savedStackBytesMax = 152 * 1024;
 /** The size of each field of `struct utsname`. */
@@ -90,7 +92,9 @@ function* waitForFutex(kernel: Kernel, address: number, timeoutNs: number): Bloc
 }
 
 /**
- * A private address may mean something else in another process. That one then merely checks its lock again.
+ * Wakes all threads that wait on the futex at `address`, in every process with the caller's image, because
+ * the futex may be in shared memory. If it is in private memory, another process may have an unrelated futex
+ * at that address. Its wakeup is spurious but harmless, because a waiter checks its lock again.
  */
 function wakeFutex({ processes, process }: Kernel, address: number): number {
   for (const { image, threads } of processes.values())

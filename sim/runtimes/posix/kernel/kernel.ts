@@ -51,7 +51,7 @@ export interface Executor extends ImportHandler {
   leave(then: () => void): never;
 }
 
-/** What a kernel is made from. */
+/** The dependencies that a `Kernel` is constructed with. */
 export interface KernelParts {
   readonly host: ProcessHost;
   readonly observer: PosixObserver;

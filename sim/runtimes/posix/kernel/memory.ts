@@ -52,7 +52,7 @@ export class Mapping {
   readonly region: Region;
   /** The lowest address that is in use. For a stack it is the stack pointer. */
   start: number;
-  /** Where the contents are while another process holds the region. */
+  /** The block that holds the contents while another process holds the region. */
   saved: Block | null = null;
 
   constructor(region: Region, start = region.at) {

@@ -4,7 +4,7 @@ import type { Mapping } from './memory.ts';
 import type { Instance } from './program.ts';
 import { Signals } from './signals.ts';
 
-/** Why a thread stops running. */
+/** The reason why a thread stops running. */
 export type Suspension =
   /** It runs again once `isOver` returns true. That is checked after every event of the kernel. */
   | { readonly isOver: () => boolean }
@@ -99,7 +99,7 @@ export class Thread {
   calls: OpenCall[] = [];
   /** The stack pointers of the `invoke_*` imports in that stack, innermost first. */
   invokes: number[] = [];
-  /** What it waits for, or null if it is running or its turn is scheduled. */
+  /** The condition that ends its wait, or null if it is running or its turn is scheduled. */
   isWaitOver: (() => boolean) | null = null;
   /** The address for which it waits in `futex_wait`, or 0. */
   futex = 0;

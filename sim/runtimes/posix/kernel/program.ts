@@ -8,7 +8,9 @@
 import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
-/** What a program exports. `posix_*` is the shim's, and `asyncify_*` is Binaryen's. */
+/**
+ * The exports of a program's WebAssembly instance. `posix_*` is the shim's, and `asyncify_*` is Binaryen's.
+ */
 export interface ProgramExports {
   readonly memory: LinearMemory;
   readonly __stack_pointer: { value: number };
@@ -32,7 +34,7 @@ export type Import = (...args: number[]) => unknown;
 /** Creates an instance of a program. `resolve` returns the function for the name of an import. */
 export type Instantiate = (resolve: (name: string) => Import) => ProgramExports;
 
-/** What executes the imports of an instance. */
+/** The handler that executes the imports of an instance. */
 export interface ImportHandler {
   systemCall(name: string, args: number[]): number;
   /**
@@ -107,7 +109,7 @@ export class Instance {
   readonly exports: ProgramExports;
   readonly memory: Memory;
   readonly layout: Layout;
-  /** Where Asyncify saves a call stack: its current end and its limit, and then the frames. */
+  /** The buffer in which Asyncify saves a call stack: its current end and its limit, and then the frames. */
   unwindBuffer: Block = { at: 0, size: 0 };
   private readonly initialData: Uint8Array;
   private readonly pool: Instance[];

@@ -15,7 +15,7 @@ import type { RandomStream } from '../../../world/random.ts';
 import { drawLatenessNs } from '../../../world/time.ts';
 import type { Blocking, Suspension, Thread } from './process.ts';
 
-/** What ends a wait. It needs at least one of them. */
+/** The conditions that end a wait. A wait needs at least one of them. */
 export interface WaitOptions {
   /** It is also called while other processes run, so it must not read a program's memory. */
   readonly until?: () => boolean;
@@ -25,7 +25,7 @@ export interface WaitOptions {
   readonly isInterruptible?: boolean;
 }
 
-/** Why a wait ended. */
+/** The reason why a wait ended. */
 export type WaitOutcome = 'ready' | 'signal' | 'timeout';
 
 /** The virtual CPU time of one preemption point. */

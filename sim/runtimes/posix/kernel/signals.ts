@@ -4,7 +4,7 @@
  */
 import { hasFlag, Signal } from './abi.ts';
 
-/** What a process does on a signal. */
+/** A process's action for one signal, as in sigaction(2). */
 export interface SignalAction {
   /** A function pointer, or a value of `Disposition`. */
   readonly handler: number;

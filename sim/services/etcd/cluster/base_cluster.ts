@@ -1,7 +1,7 @@
 /**
- * What a cluster has, whichever implementation of etcd its members run: the clients and their history, the
- * violations, the limits on disk damage, and the view that the nemesis has of the members. `Cluster` runs
- * detcd's own etcd, and upstream/cluster.ts runs etcd's releases.
+ * The parts of a cluster that do not depend on which implementation of etcd its members run: the clients and
+ * their history, the violations, the limits on disk damage, and the view that the nemesis has of the members.
+ * `Cluster` runs detcd's own etcd, and upstream/cluster.ts runs etcd's releases.
  */
 import { nodeId } from '../../../../core/base/ids.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';

@@ -36,7 +36,7 @@ export interface EtcdState {
 /** An etcd cluster in one run. */
 export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
 
-/** How an implementation of etcd is inspected. */
+/** The interface for inspecting a cluster, which each implementation of etcd provides. */
 export interface ClusterInspector extends RecoveryChecks {
   /** Returns all keys of the running member that is furthest ahead. */
   readKeys(): readonly KeyValue[];

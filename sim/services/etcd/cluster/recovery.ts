@@ -21,7 +21,10 @@ import { msg, type StructuredMessage } from '../../../base/message.ts';
 export interface RecoveryResult {
   /** False if an invariant was violated earlier. Progress and convergence are then not checked. */
   readonly checked: boolean;
-  /** Why the cluster made no progress after healing, or null if the final requests succeeded in time. */
+  /**
+   * The reason why the cluster made no progress after healing, or null if the final requests succeeded in
+   * time.
+   */
   readonly stalled: StructuredMessage | null;
   /** If the cluster made no progress or diverged: what each member was waiting for, one line each. */
   readonly waiting: readonly StructuredMessage[];

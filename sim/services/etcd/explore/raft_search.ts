@@ -261,7 +261,7 @@ interface Committed {
 interface Action {
   readonly at: number;
   readonly text: string;
-  /** Which count in `ExploreBounds` this action uses up, or null if the action is unlimited. */
+  /** The count in `ExploreBounds` that this action uses up, or null if the action is unlimited. */
   readonly spends: keyof ExploreBounds | null;
   /** Applies the action to the node. Returns the messages that it sends. */
   readonly act: (node: ExploredNode) => readonly Message[];

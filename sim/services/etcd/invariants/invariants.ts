@@ -117,7 +117,7 @@ export interface InvariantViolation {
   readonly members: readonly number[];
 }
 
-/** What a `LogReader` returns for an entry that was compacted into the member's snapshot. */
+/** The value that a `LogReader` returns for an entry that was compacted into the member's snapshot. */
 export const inSnapshot = -2;
 
 /**
@@ -181,7 +181,7 @@ export class Invariants {
    */
   readonly hasOldTail = new Set<number>();
 
-  /** Which entries are actually durable on each member's disk. */
+  /** The entries that are actually durable on each member's disk. */
   readonly logs: DurableLogs;
   readonly elections: ElectionInvariants;
   /** Checks each member's queues, consistent index and hashes. */

@@ -152,7 +152,10 @@ const leaseSlackMs = 3000;
 /** How many pending reads are tracked. Older ones are not checked. */
 const readsRemembered = 512;
 
-/** What a leader has sent in its current term, and what its followers have acknowledged. */
+/**
+ * A leader's progress in its current term: the messages that it has sent, and its followers'
+ * acknowledgements.
+ */
 interface LeaderTermState {
   term: number;
   /**

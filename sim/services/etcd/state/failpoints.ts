@@ -8,7 +8,9 @@ import type { CrashMode } from '../../../world/disk/faults.ts';
 export class ArmedFailpoints {
   /** The failpoints that have fired, in order. */
   readonly fired: string[] = [];
-  /** What the failpoint that fired last does to unsynced writes, if it specifies that. */
+  /**
+   * The crash mode of the failpoint that fired last, if it has one. It decides the fate of unsynced writes.
+   */
   firedMode: CrashMode | undefined;
   private armed: { readonly site: string; skip: number; readonly mode: CrashMode | undefined }[] = [];
 

@@ -13,8 +13,8 @@ import type { TcpSocket } from '../../../world/tcp_socket.ts';
 import { TcpStream } from '../../../world/tcp_stream.ts';
 
 /**
- * How a call ended: with the server's status, `unsent` if the server has certainly not processed it, or `lost` if
- * it may have.
+ * The outcome of a call: the server's status, `unsent` if the server has certainly not processed it, or
+ * `lost` if it may have.
  */
 export type CallEnd = { readonly code: number; readonly message: string } | 'unsent' | 'lost';
 
@@ -96,7 +96,7 @@ export class GrpcConnection {
     this.flush();
   }
 
-  /** What both ends of its TCP connection share. */
+  /** The state that both ends of its TCP connection share. */
   get path(): TcpSocket['path'] {
     return this.stream.socket.path;
   }

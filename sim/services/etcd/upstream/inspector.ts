@@ -30,7 +30,7 @@ const readAll = { kind: 'range', range: { ...allKeys, serializable: true } } as 
 /** A member with its response. */
 type Reply<Kind extends keyof ResponseBodies> = ResponseBodies[Kind] & { readonly member: string };
 
-/** What one round of requests found. */
+/** A difference between the members that one round of requests found. */
 interface Difference {
   readonly description: StructuredMessage;
   /** Whether members that have applied the same entries have different data. */

@@ -43,7 +43,7 @@ export class UpstreamMember implements MemberState {
   /** Whether it serves clients, which it does once it has reached a quorum. */
   serves = false;
   isCompacting = false;
-  /** Why it is about to exit: its first fatal error or panic. */
+  /** The reason why it is about to exit: its first fatal error or panic. */
   failure: string | null = null;
   readonly host: ProcessHost;
   private readonly world: World;

@@ -113,14 +113,14 @@ function dataBytes(entries: readonly Entry[]): number {
   return entries.reduce((sum, { data }) => sum + data.length, 0);
 }
 
-/** What one process of a member has revealed about itself. */
+/** The Raft state of one process of a member, as inferred from outside. */
 class ObservedMember {
   commitIndex = 0;
   /** The terms of the entries that the machine has written, by index. Its next process continues the list. */
   readonly terms: number[];
   private readonly host: ProcessHost;
   private voteTerm = 0;
-  /** What it has exchanged with the leader of the latest term. */
+  /** Its replication progress with the leader of the latest term. */
   private following = { term: 0, announced: 0, matched: 0 };
   /** The WAL file that it writes, and the offset at which its next write continues that file. */
   private wal: { readonly path: string; readonly feed: ByteFeed; end: number } | null = null;

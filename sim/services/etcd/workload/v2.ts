@@ -32,8 +32,8 @@ import { epochNs } from '../../../world/time.ts';
 const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
 
 /**
- * What v2 calls and watches need from the run: the current time, the client timeout, and a way to record data
- * for the v2 checkers.
+ * The run's interface for v2 calls and watches: the current time, the client timeout, and a way to record
+ * data for the v2 checkers.
  */
 interface V2Host {
   readonly scheduler: { readonly nowNs: number };

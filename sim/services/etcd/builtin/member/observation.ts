@@ -68,7 +68,9 @@ const rareSites: ReadonlySet<FailpointSite> = new Set(
  */
 const clockSlackMs = 10_000;
 
-/** How many syncs a machine's disk has finished, for each kind of file. Failed syncs are included. */
+/**
+ * The number of syncs that a machine's disk has finished, for each kind of file. Failed syncs are included.
+ */
 export interface SyncsDone {
   log: number;
   /** Syncs of new WAL segments that do not have their final name yet. */

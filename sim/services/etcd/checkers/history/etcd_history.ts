@@ -389,8 +389,8 @@ export function sortingOf({ sort_order, sort_target = 'KEY' }: RangeRequest): {
 }
 
 /**
- * How many pairs, in key order, a range fetches before sorting. Without a filter or an explicit sort order,
- * etcd fetches only limit + 1.
+ * Returns the number of pairs, in key order, that a range fetches before sorting. Without a filter or an
+ * explicit sort order, etcd fetches only limit + 1.
  */
 export function fetchLimit(request: RangeRequest): number {
   const { limit = 0, sort_order = 'NONE' } = request;

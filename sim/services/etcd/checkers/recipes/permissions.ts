@@ -61,7 +61,7 @@ function permission(fields: Fields, more: readonly string[]): Omit<PermissionCha
  */
 export interface PermissionChange extends Span {
   readonly user: string;
-  /** What the change is about: a key, or a name for a set of keys. */
+  /** The subject of the change: a key, or a name for a set of keys. */
   readonly key: string;
   readonly access: 'read' | 'write';
   readonly allowed: boolean;

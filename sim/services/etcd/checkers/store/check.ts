@@ -116,7 +116,7 @@ interface StoreVerdict {
   readonly verdict: StoreReport['verdict'];
   readonly detail: StructuredMessage | null;
   readonly steps: number;
-  /** What contradicts linearizability, if the verdict is a violation. Null otherwise. */
+  /** The evidence against linearizability, if the verdict is a violation. Null otherwise. */
   readonly finding: Finding | null;
   /**
    * Per slot (revision, counted from the initial revision): the index of the operation that produced it. Null

@@ -115,7 +115,7 @@ export class LeaseTable {
     this.maybe[lease]?.push(fromRevision);
   }
 
-  /** How many times the lease was certainly granted before a revision. */
+  /** Returns the number of times that the lease was certainly granted before a revision. */
   surelyGranted(lease: number, revision: number): number {
     return countBelow(this.grants[lease] ?? [], revision);
   }

@@ -13,7 +13,7 @@ import { leaseEventOf } from './lease_order.ts';
 import type { PackedHistory } from './packed_history.ts';
 import { returnedBefore, type Slots } from './slots.ts';
 
-/** What a history proves about the ends of its leases. */
+/** The facts that a history proves about the ends of its leases. */
 export interface LeaseEnds {
   /** For each slot (see slots.ts): the leases, by number, that had ended before the next revision. */
   readonly bySlot: ReadonlyMap<number, readonly number[]>;

@@ -25,7 +25,7 @@ import {
   type LeaseId,
 } from '../history/etcd_history.ts';
 
-/** What a history shows about one lease. */
+/** The lifetime of one lease, as far as a history shows it. */
 export interface LeaseLife {
   readonly lease: LeaseId;
   readonly ttlNs: number;
@@ -201,7 +201,7 @@ class Leadership {
     return Math.min(this.renewalReturns[firstFrom(this.renewalCalls, fromNs)] ?? Infinity, fromNs + lagNs);
   }
 
-  /** How long the leader was certainly active between the two times. */
+  /** Returns the duration for which the leader was certainly active between the two times. */
   workedNs(fromNs: number, toNs: number): number {
     const { calls, returns } = this;
     let worked = 0;
@@ -356,7 +356,7 @@ export class LeaseDeadlines {
     return this.longestNs(revokeNs) + Math.ceil(this.leases / revokesAtOnce) * revokesNs;
   }
 
-  /** How long `ns` takes in real time on the slowest clock. */
+  /** Returns the real time that `ns` takes on the slowest clock. */
   private longestNs(ns: number): number {
     return Math.ceil((ns / (million - this.options.slowPpm)) * million);
   }

@@ -20,7 +20,7 @@ import type { Guess, Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /**
- * What an operation does to a lease. `grantOverKeys` is a grant whose response has the same revision as a put
+ * An operation's effect on a lease. `grantOverKeys` is a grant whose response has the same revision as a put
  * that attached a key to that lease. This is always a violation: the lease would have had to end between the
  * put and the grant, and deleting the key would have produced another revision.
  */

@@ -24,7 +24,7 @@ import type { PackedHistory, PastRead } from './packed_history.ts';
 import { Lists, lowerBound } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
-/** What a read or watch event shows about the change at a revision that no response claims. */
+/** An observation, by a read or a watch event, of the change at a revision that no response claims. */
 export interface ObservedWrite {
   readonly key: number;
   /** Null: the key was deleted. Undefined: it was put, but the value was not seen. */
@@ -34,9 +34,9 @@ export interface ObservedWrite {
 }
 
 /**
- * What the history's reads, watch events and WALs reveal about each slot (revision) and key. It is built only
- * if there is an open slot: a revision that no response claims. To save memory, the per-key lists keep only
- * the first entry after each open slot.
+ * An index of the writes that the history's reads, watch events and WALs reveal, by slot (revision) and key.
+ * It is built only if there is an open slot: a revision that no response claims. To save memory, the per-key
+ * lists keep only the first entry after each open slot.
  */
 export class ObservedWrites {
   /**
@@ -446,7 +446,7 @@ export class ObservedWrites {
   }
 }
 
-/** What is known of a key at some slot. */
+/** The known state of a key at some slot. */
 const State = { unknown: 0, absent: 1, present: 2 } as const;
 
 /** A change that no response claims, but that must have happened in the slots (from, to]. */

@@ -67,8 +67,8 @@ export class Schedule {
   private readonly hiddenBefore: Int32Array;
   private readonly matching: Matching;
   /**
-   * Why each change in the matching is required: the index of the segment whose version difference implies
-   * it, or `~n` if it is `facts.missing[n]`.
+   * The reason why each change in the matching is required: the index of the segment whose version difference
+   * implies it, or `~n` if it is `facts.missing[n]`.
    */
   private readonly cause: number[] = [];
   /**

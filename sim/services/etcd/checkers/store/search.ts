@@ -36,7 +36,7 @@ interface StoreClash {
   readonly key: ByteString | null;
 }
 
-/** What a search must respect in addition to the responses that carry a revision. */
+/** The constraints on a search, in addition to the responses that carry a revision. */
 export interface Restrictions {
   /** Guesses that must not be made again. */
   readonly ruledOut: readonly Guess[];
