@@ -1,6 +1,6 @@
 /** `detcd replay`: reruns a trace from its seed and fault schedule, and compares the two event by event. */
 import { version } from '../../core/version.ts';
-import { asRecorded } from '../../sim/run/verdict/earned_pass.ts';
+import { asRecorded } from '../../sim/run/verdict/vacuity.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { type TraceFlags, traceOptions, type VerboseFlags, verboseOption } from '../shared/flags.ts';

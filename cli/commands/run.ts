@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/services/etcd/clients/call_history.ts';
-import { withEarnedVerdict } from '../../sim/run/verdict/earned_pass.ts';
+import { withVacuityCheck } from '../../sim/run/verdict/vacuity.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Option } from 'commander';
@@ -74,7 +74,7 @@ interface RunLabels {
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   const json = flags.json === true;
   const { file: executed, wallMs } = execute(request, !json);
-  const file = explained(request, withEarnedVerdict(explainModuleState(request, executed)));
+  const file = explained(request, withVacuityCheck(explainModuleState(request, executed)));
   const { scenario, seed, options, verdict } = file.info;
   const reproduce = reproduceCommand(file.info, labels);
   // The verdict comes first, because writing the files can be slow, or can fail.

@@ -52,7 +52,7 @@ export function modelScenario({ agreement, check, ...given }: ModelDefinition): 
  * can handle. For example, it never fills a disk.
  */
 export function* serialFaults(nemesis: Nemesis): Script {
-  const kinds = nemesis.random.shuffle(episodes).slice(0, nemesis.random.between(1, episodes.length));
+  const kinds = nemesis.random.shuffle(faultScripts).slice(0, nemesis.random.between(1, faultScripts.length));
   for (;;) {
     yield* nemesis.sleepBetween(200, 2000);
     yield* nemesis.random.pick(kinds)(nemesis);
@@ -73,7 +73,7 @@ function partitionInTwo(nemesis: Nemesis, one: readonly number[], two: readonly 
   nemesis.partition(...sides);
 }
 
-const episodes: readonly ((nemesis: Nemesis) => Script)[] = [
+const faultScripts: readonly ((nemesis: Nemesis) => Script)[] = [
   function* crash(nemesis) {
     yield* nemesis.bounce(victim(nemesis), nemesis.random.between(10, 3000));
   },

@@ -71,12 +71,12 @@ export type { MachineGroup, World } from '../run/world/world.ts';
 export type { CallbackService } from '../runtimes/callback/callback.ts';
 export type { GoService, PerMachine } from '../runtimes/go/go.ts';
 export type { NodeService } from '../runtimes/node/node.ts';
-export type { EtcdVerbs } from '../services/etcd/cluster/nemesis.ts';
+export type { EtcdNemesisMethods } from '../services/etcd/cluster/nemesis.ts';
 export type { ClientCall } from '../services/etcd/faults/client.ts';
 export type { ClusterRequest } from '../services/etcd/faults/context.ts';
 export type { StubFault } from '../services/http_stub/faults.ts';
-export type { HttpStubVerbs } from '../services/http_stub/service.ts';
-export type { PostgresVerbs } from '../services/postgres/faults.ts';
+export type { HttpStubNemesisMethods } from '../services/http_stub/service.ts';
+export type { PostgresNemesisMethods } from '../services/postgres/faults.ts';
 export type {
   AlignedRow,
   ExplainedFault,

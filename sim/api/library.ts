@@ -12,7 +12,7 @@ export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { asRecorded, withEarnedVerdict } from '../run/verdict/earned_pass.ts';
+import { asRecorded, withVacuityCheck } from '../run/verdict/vacuity.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import { type CrashPointOptions, crashPointOptionsSchema, CrashPointSearch } from '../search/crash_points.ts';
@@ -169,7 +169,7 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
   const request = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  return resultOf(withEarnedVerdict(explainModuleState(request, runScenario(request))), request, {});
+  return resultOf(withVacuityCheck(explainModuleState(request, runScenario(request))), request, {});
 }
 
 /**

@@ -22,7 +22,7 @@ import { type SourceFile, type SourceLine, type Violation, violationKey } from '
 import { DeterminismError } from '../world/guard.ts';
 import { type Action, type Capture, lanesOf, momentOf } from './action.ts';
 import { align, counterparts, describeDifference, type Difference, firstDifference } from './compare.ts';
-import { type Episode, episodesOf, withEpisodeMoved, withoutEpisode } from './faults.ts';
+import { type FaultGroup, faultGroupsOf, withFaultGroupMoved, withoutFaultGroup } from './faults.ts';
 import { RunActions } from './run_actions.ts';
 import { select, type Selection } from './select.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep } from './steps.ts';
@@ -60,15 +60,15 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const capture = replay({ ...base, capture: 'sources' });
   if (capture?.info.digest !== info.digest) return file;
   const run = new RunActions(capture);
-  const episodes = episodesOf(file, faultsOf(request.scenario), request.scenario);
+  const faultGroups = faultGroupsOf(file, faultsOf(request.scenario), request.scenario);
   const { given, expanded } = explainedByServices(capture, violation);
-  const input = { run, violation, episodes, given };
+  const input = { run, violation, faultGroups, given };
   const draft = select(input);
   let replays = options.replays ?? Math.floor(replayEventsMax / (file.trace.length + 1));
   const rerun = (faultSchedule: readonly ScheduledFault[], more?: Pick<RunRequest, 'capture'>) =>
     replays-- > 0 ? replay({ ...base, faultSchedule, ...more }) : undefined;
-  const passing = findPassing(draft, run, (episode) =>
-    rerun(withoutEpisode(info.faultSchedule, episode), { capture: 'messages' }),
+  const passing = findPassing(draft, run, (faultGroup) =>
+    rerun(withoutFaultGroup(info.faultSchedule, faultGroup), { capture: 'messages' }),
   );
   const selection = passing
     ? select({ ...input, passing: { ...passing, differing: passing.difference?.failing } })
@@ -77,26 +77,31 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const failed = info.lanes.find(({ name }) => name === violation.fields['machine'])?.id;
   const lanes = [
     ...[...selection.actions, ...theirs].flatMap(lanesOf),
-    ...selection.episodes.flatMap(({ targets }) => (targets.length > 2 ? [] : targets)),
+    ...selection.faultGroups.flatMap(({ targets }) => (targets.length > 2 ? [] : targets)),
     ...(failed === undefined ? [] : [failed]),
   ];
   for (const name of dividedServices(capture, selection)) expanded.add(name);
   const excerptOf = excerpts(options.readSource);
   const layout = { ...selection, capture, columns: new Columns(capture, lanes, expanded), excerptOf };
   const steps = [
-    ...layOut(layout, selection.actions, selection.episodes, episodes),
+    ...layOut(layout, selection.actions, selection.faultGroups, faultGroups),
     violationStep(layout, violation, failed),
   ];
   const window =
     passing &&
     findWindow(
-      episodes.indexOf(passing.episode),
-      passing.episode.atNs,
+      faultGroups.indexOf(passing.faultGroup),
+      passing.faultGroup.atNs,
       info.options.durationMs * nsPerMs,
       Math.min(replays, movesMax),
       (atNs) => {
         const moved = rerun(
-          withEpisodeMoved(info.faultSchedule, passing.episode, episodes, atNs - passing.episode.atNs),
+          withFaultGroupMoved(
+            info.faultSchedule,
+            passing.faultGroup,
+            faultGroups,
+            atNs - passing.faultGroup.atNs,
+          ),
         );
         const isInjected = moved?.info.faultSchedule.some(
           (entry) => entry.atNs === atNs && !isAnnotation(entry),
@@ -111,7 +116,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     seed: info.seed,
     violation,
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
-    faults: episodes.map(({ kind, label, atNs, endNs, event }) => ({
+    faults: faultGroups.map(({ kind, label, atNs, endNs, event }) => ({
       kind,
       label,
       atNs,
@@ -121,7 +126,7 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     ...(options.shrunk && { shrunk: options.shrunk }),
     columns: layout.columns.list,
     steps: steps.map(({ step }) => step),
-    ...(passing && { passing: comparison(layout, steps, passing, theirs, selection, episodes) }),
+    ...(passing && { passing: comparison(layout, steps, passing, theirs, selection, faultGroups) }),
     ...(window && { window }),
   };
   return { ...file, info: { ...info, explanation, detail: detailOf(run, selection.endNs, excerptOf) } };
@@ -165,14 +170,14 @@ function explainedByServices({ services, trace }: Capture, violation: Violation)
 }
 
 /** The services in which it matters which machine was called, because a fault singles out one of them. */
-function dividedServices({ services }: Capture, { actions, episodes }: Selection): string[] {
+function dividedServices({ services }: Capture, { actions, faultGroups }: Selection): string[] {
   const called = actions.flatMap((action) => (action.kind === 'message' ? action.to : []));
   const isDivided = (machines: readonly number[]): boolean => {
     const countIn = (lanes: readonly number[]): number =>
       machines.filter((lane) => lanes.includes(lane)).length;
-    const divides = ({ targets, lanes, isOnLinks }: Episode): boolean =>
+    const divides = ({ targets, lanes, isOnLinks }: FaultGroup): boolean =>
       countIn(targets) > 0 && countIn(targets) < (isOnLinks ? countIn(lanes) : machines.length);
-    return countIn(called) > 1 && episodes.some(divides);
+    return countIn(called) > 1 && faultGroups.some(divides);
   };
   return services.filter(({ machines }) => isDivided(machines)).map(({ name }) => name);
 }
@@ -180,21 +185,21 @@ function dividedServices({ services }: Capture, { actions, episodes }: Selection
 /** The passing run, with the fault that it lacks. */
 interface Passing {
   readonly run: RunActions;
-  readonly episode: Episode;
+  readonly faultGroup: FaultGroup;
   readonly difference: Difference | undefined;
 }
 
 function findPassing(
-  { episodes, actions, endNs }: Selection,
+  { faultGroups, actions, endNs }: Selection,
   failing: RunActions,
-  runWithout: (episode: Episode) => Capture | undefined,
+  runWithout: (faultGroup: FaultGroup) => Capture | undefined,
 ): Passing | undefined {
   const lanes = new Set(actions.flatMap(lanesOf));
-  for (const episode of episodes.slice(0, removalsMax)) {
-    const capture = runWithout(episode);
+  for (const faultGroup of faultGroups.slice(0, removalsMax)) {
+    const capture = runWithout(faultGroup);
     if (capture?.info.verdict.passed !== true) continue;
     const run = new RunActions(capture);
-    return { run, episode, difference: firstDifference(failing, run, lanes, endNs) };
+    return { run, faultGroup, difference: firstDifference(failing, run, lanes, endNs) };
   }
   return undefined;
 }
@@ -202,17 +207,17 @@ function findPassing(
 function comparison(
   layout: Layout,
   failing: readonly PlacedStep[],
-  { run, episode, difference }: Passing,
+  { run, faultGroup, difference }: Passing,
   actions: readonly Action[],
-  { episodes: shown }: Selection,
-  episodes: readonly Episode[],
+  { faultGroups: shown }: Selection,
+  faultGroups: readonly FaultGroup[],
 ): PassingRun {
   const { capture } = run;
-  const sourceLess = layOut({ ...layout, capture, endNs: Infinity }, actions, [], episodes);
+  const sourceLess = layOut({ ...layout, capture, endNs: Infinity }, actions, [], faultGroups);
   // The other faults are at the same times in both runs, but not at the same events.
   const others = failing.filter(
     ({ step }) =>
-      step.kind === 'fault' && shown.some((each) => each !== episode && episodes[step.fault] === each),
+      step.kind === 'fault' && shown.some((each) => each !== faultGroup && faultGroups[step.fault] === each),
   );
   const steps = [...sourceLess, ...others].sort((a, b) => a.step.atNs - b.step.atNs);
   const rows = align(failing, steps);
@@ -223,7 +228,7 @@ function comparison(
         (difference?.passing !== undefined && steps[each.passing ?? -1]?.action === difference.passing)),
   );
   return {
-    withoutFault: episodes.indexOf(episode),
+    withoutFault: faultGroups.indexOf(faultGroup),
     steps: steps.map(({ step }): Step => ({ ...step, events: [] })),
     rows,
     ...(difference !== undefined &&

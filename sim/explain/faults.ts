@@ -1,7 +1,7 @@
 /**
- * Groups a run's fault events into episodes, which is what a reader calls one fault: the two directions of a
+ * Groups a run's fault events so that each group is what a reader calls one fault: the two directions of a
  * partition with the heal that ends them, or a crash with its restart. It also edits fault schedules, to remove
- * an episode or to move it in time.
+ * a group or to move it in time.
  */
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { referencesIn } from '../faults/fields.ts';
@@ -14,8 +14,8 @@ import type { ExplainedFault } from '../trace/explanation.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { describeTrigger } from '../faults/trigger.ts';
 
-/** A fault with its repair. */
-export interface Episode extends ExplainedFault {
+/** The faults of one kind that were injected at the same time, with their repairs. */
+export interface FaultGroup extends ExplainedFault {
   /** The machines and clients that it names. Empty if it affects the whole network. */
   readonly lanes: readonly number[];
   /** Whether it acts on links, and not on machines. */
@@ -39,8 +39,12 @@ interface Injection {
   readonly sides: readonly (readonly number[])[];
 }
 
-/** Returns the run's episodes in time order. */
-export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: CompleteScenario): Episode[] {
+/** Returns the run's fault groups in time order. */
+export function faultGroupsOf(
+  file: RunFile,
+  registry: FaultRegistry,
+  scenario: CompleteScenario,
+): FaultGroup[] {
   const injections = injectionsOf(file, registry, scenario);
   const groups: [Injection, ...Injection[]][] = [];
   for (const each of injections) {
@@ -49,7 +53,7 @@ export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: Com
     if (last?.[0].atNs === each.atNs && last[0].action.kind === each.action.kind) last.push(each);
     else groups.push([each]);
   }
-  return groups.map((group): Episode => {
+  return groups.map((group): FaultGroup => {
     const [{ event, atNs, action, sides }] = group;
     const ends = group.map((start) => injections.find((later) => endsFault(later, start, registry)));
     const lasting = 'forNs' in action && typeof action.forNs === 'number' ? atNs + action.forNs : Infinity;
@@ -73,8 +77,8 @@ export function episodesOf(file: RunFile, registry: FaultRegistry, scenario: Com
   });
 }
 
-/** Counts the episodes of a fault schedule. */
-export function countEpisodes(
+/** Counts the fault groups of a fault schedule. */
+export function countFaultGroups(
   schedule: readonly ScheduledFault[],
   registry: FaultRegistry,
   scenario: CompleteScenario,
@@ -149,23 +153,26 @@ function groupLabel(
     : msg('explain/partition', 'partition {few} from {many}', { few, many });
 }
 
-/** Returns the schedule without the episode's faults. Its repairs stay, because they may end others too. */
-export function withoutEpisode(schedule: readonly ScheduledFault[], episode: Episode): ScheduledFault[] {
-  return schedule.filter((entry) => !episode.entries.includes(entry));
+/** Returns the schedule without the group's faults. Its repairs stay, because they may end others too. */
+export function withoutFaultGroup(
+  schedule: readonly ScheduledFault[],
+  faultGroup: FaultGroup,
+): ScheduledFault[] {
+  return schedule.filter((entry) => !faultGroup.entries.includes(entry));
 }
 
 /**
- * Returns the schedule with the episode moved by `byNs`. A triggered fault loses its trigger, so that it lands at
+ * Returns the schedule with the group moved by `byNs`. A triggered fault loses its trigger, so that it lands at
  * that very time. A repair that also ends another fault stays.
  */
-export function withEpisodeMoved(
+export function withFaultGroupMoved(
   schedule: readonly ScheduledFault[],
-  episode: Episode,
-  episodes: readonly Episode[],
+  faultGroup: FaultGroup,
+  faultGroups: readonly FaultGroup[],
   byNs: number,
 ): ScheduledFault[] {
-  const shared = episodes.flatMap((other) => (other === episode ? [] : other.repairs));
-  const moved = [...episode.entries, ...episode.repairs.filter((entry) => !shared.includes(entry))];
+  const shared = faultGroups.flatMap((other) => (other === faultGroup ? [] : other.repairs));
+  const moved = [...faultGroup.entries, ...faultGroup.repairs.filter((entry) => !shared.includes(entry))];
   return schedule
     .map((entry) => {
       const { atNs, trigger: _, ...action } = entry;

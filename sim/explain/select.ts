@@ -29,7 +29,7 @@ import {
   shapeOf,
   textOf,
 } from './action.ts';
-import type { Episode } from './faults.ts';
+import type { FaultGroup } from './faults.ts';
 import type { RunActions } from './run_actions.ts';
 import { isBegin, Transactions } from './transactions.ts';
 
@@ -39,7 +39,7 @@ export interface Selection {
   /** Those of `actions` that the violation cites or that its property read. */
   readonly evidence: ReadonlySet<Action>;
   /** The faults to show, the likeliest cause first. */
-  readonly episodes: readonly Episode[];
+  readonly faultGroups: readonly FaultGroup[];
   /** When the violation is complete. Nothing later is shown. */
   readonly endNs: number;
 }
@@ -48,13 +48,13 @@ export interface Selection {
 export interface SelectionInput {
   readonly run: RunActions;
   readonly violation: Violation;
-  readonly episodes: readonly Episode[];
+  readonly faultGroups: readonly FaultGroup[];
   /** The steps with which a service explains its own violation. */
   readonly given: readonly Action[];
   /** The passing run, and the first action of the failing run that differs from it. */
   readonly passing?: {
     readonly run: RunActions;
-    readonly episode: Episode;
+    readonly faultGroup: FaultGroup;
     readonly differing?: Action | undefined;
   };
 }
@@ -133,17 +133,17 @@ class Selector {
     this.addNamedMachines();
     if (this.cited.length === 0) this.addReads();
     this.addTransactions(this.addValues());
-    const episodes = this.rankEpisodes().slice(0, faultsMax);
+    const faultGroups = this.rankFaultGroups().slice(0, faultsMax);
     if (given.length === 0)
-      for (const [rank, episode] of episodes.entries()) this.addConsequences(episode, 3 * rank);
+      for (const [rank, faultGroup] of faultGroups.entries()) this.addConsequences(faultGroup, 3 * rank);
     if (this.cited.length + given.length === 0) this.addLastActions();
-    if (given.length === 0) this.addServiceEvents(episodes);
+    if (given.length === 0) this.addServiceEvents(faultGroups);
     this.addStalls();
     this.nominate(passing?.differing, Score.differing);
     return {
-      actions: this.best(rowsMax - episodes.length),
+      actions: this.best(rowsMax - faultGroups.length),
       evidence: this.evidence,
-      episodes,
+      faultGroups,
       endNs: this.endNs,
     };
   }
@@ -234,7 +234,7 @@ class Selector {
 
   /** Without cited evidence, the logs and files that the property read stand in for it. */
   private addReads(): void {
-    const { violation, passing, episodes } = this.input;
+    const { violation, passing, faultGroups } = this.input;
     const { recorder, world } = this.run.capture;
     const reads = recorder.failedReads.get(violation.id);
     if (reads === undefined) return;
@@ -248,7 +248,7 @@ class Selector {
     const usual = new Set(passing?.run.all.map(identityOf));
     const seen = new Set<string>();
     const isUnusual = (action: Action): boolean => passing !== undefined && !usual.has(identityOf(action));
-    const faultNs = (passing?.episode ?? episodes.at(-1))?.atNs ?? Infinity;
+    const faultNs = (passing?.faultGroup ?? faultGroups.at(-1))?.atNs ?? Infinity;
     const repeated = read.find(
       (action) => seen.size === seen.add(textOf(action)).size && action.atNs >= faultNs,
     );
@@ -354,7 +354,7 @@ class Selector {
   /** Whether a running program falls silent after this action, although it goes on in the passing run. */
   private isSilentSince(last: Action): boolean {
     const { lane, atNs } = last;
-    const sinceNs = Math.max(atNs, this.input.passing?.episode.atNs ?? 0);
+    const sinceNs = Math.max(atNs, this.input.passing?.faultGroup.atNs ?? 0);
     const isLater = (action: Action): boolean => action.atNs > sinceNs && action.lane === lane;
     const hasResponded = this.actions.some(
       (action) => action.kind === 'message' && action.to === lane && (action.response?.atNs ?? 0) > atNs,
@@ -369,29 +369,29 @@ class Selector {
   // --- Faults and services
 
   /** Orders the faults before the violation by how closely they touch the nominated actions. */
-  private rankEpisodes(): Episode[] {
-    const { episodes, passing, given } = this.input;
+  private rankFaultGroups(): FaultGroup[] {
+    const { faultGroups, passing, given } = this.input;
     const nominated = [...this.scores.keys()];
     const lanes = this.involvedLanes();
     const startNs = Math.min(this.endNs, ...nominated.map(({ atNs }) => atNs));
-    const earlier = episodes.filter(({ atNs }) => atNs <= this.endNs);
-    const scoreOf = (episode: Episode): number =>
-      (episode === passing?.episode ? 8 : 0) +
-      (nominated.some((action) => isHit(action) && hits(episode, action)) ? 4 : 0) +
-      (given.some(({ cause }) => cause === episode.event) ? 4 : 0) +
-      (episode.targets.some((lane) => lanes.has(lane)) ? 1 : 0) +
-      ((episode.endNs ?? episode.atNs) >= startNs ? 2 : 0);
+    const earlier = faultGroups.filter(({ atNs }) => atNs <= this.endNs);
+    const scoreOf = (faultGroup: FaultGroup): number =>
+      (faultGroup === passing?.faultGroup ? 8 : 0) +
+      (nominated.some((action) => isHit(action) && hits(faultGroup, action)) ? 4 : 0) +
+      (given.some(({ cause }) => cause === faultGroup.event) ? 4 : 0) +
+      (faultGroup.targets.some((lane) => lanes.has(lane)) ? 1 : 0) +
+      ((faultGroup.endNs ?? faultGroup.atNs) >= startNs ? 2 : 0);
     const ranked = earlier
-      .map((episode) => ({ episode, score: scoreOf(episode) }))
-      .sort((a, b) => b.score - a.score || b.episode.event - a.episode.event);
+      .map((faultGroup) => ({ faultGroup, score: scoreOf(faultGroup) }))
+      .sort((a, b) => b.score - a.score || b.faultGroup.event - a.faultGroup.event);
     const isRelevant = ({ score }: { score: number }, rank: number): boolean =>
       earlier.length <= faultsMax || score >= 3 || rank < 2;
-    return ranked.filter(isRelevant).map(({ episode }) => episode);
+    return ranked.filter(isRelevant).map(({ faultGroup }) => faultGroup);
   }
 
-  private addConsequences(episode: Episode, penalty: number): void {
+  private addConsequences(faultGroup: FaultGroup, penalty: number): void {
     const lanes = this.involvedLanes();
-    const victims = this.actions.filter((action) => isHit(action) && hits(episode, action));
+    const victims = this.actions.filter((action) => isHit(action) && hits(faultGroup, action));
     const messages = victims.filter(({ kind }) => kind === 'message');
     const first =
       messages.find((action) => this.scores.has(action)) ??
@@ -420,33 +420,35 @@ class Selector {
     );
     for (const loss of distinct.slice(0, 3)) this.nominate(loss, Score.hit - penalty);
     // What a server confirmed last before it was replaced is what a failover may lose.
-    const takeover = this.actions.find((action) => isServiceEvent(action) && action.order > episode.event);
+    const takeover = this.actions.find((action) => isServiceEvent(action) && action.order > faultGroup.event);
     const confirmed = this.actions.filter(
       (action) =>
         action.kind === 'message' &&
-        episode.targets.includes(action.to) &&
+        faultGroup.targets.includes(action.to) &&
         this.run.internalLanes.has(action.to) &&
         !isHit(action) &&
         action.order < (takeover?.order ?? 0),
     );
     for (const call of confirmed.slice(-2)) this.nominate(call, Score.interrupted - penalty);
-    if (!interruptions.has(episode.kind)) return;
-    for (const lane of episode.targets.filter((each) => !this.run.internalLanes.has(each))) {
+    if (!interruptions.has(faultGroup.kind)) return;
+    for (const lane of faultGroup.targets.filter((each) => !this.run.internalLanes.has(each))) {
       const own = this.actions.filter((action) => action.lane === lane && !isFirstStart(action));
-      const before = own.filter(({ order }) => order < episode.event).slice(-3);
+      const before = own.filter(({ order }) => order < faultGroup.event).slice(-3);
       for (const [age, action] of before.reverse().entries())
         this.nominate(action, Score.interrupted - penalty - age * stepCost);
       this.nominate(before[0] && this.run.parentOf(before[0]), Score.interrupted - penalty - stepCost);
-      const after = own.filter(({ atNs, order }) => order > episode.event && atNs >= (episode.endNs ?? 0));
+      const after = own.filter(
+        ({ atNs, order }) => order > faultGroup.event && atNs >= (faultGroup.endNs ?? 0),
+      );
       for (const [age, action] of after.slice(0, 3).entries())
         this.nominate(action, Score.resumed - penalty - age * stepCost);
     }
   }
 
-  private addServiceEvents(episodes: readonly Episode[]): void {
+  private addServiceEvents(faultGroups: readonly FaultGroup[]): void {
     const nominated = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
     const ids = new Set(nominated.flatMap(wordsIn).filter((word) => word.length > 3));
-    const startNs = Math.min(...episodes.map(({ atNs }) => atNs));
+    const startNs = Math.min(...faultGroups.map(({ atNs }) => atNs));
     const events = this.actions.filter((action) => isServiceEvent(action) && action.atNs >= startNs);
     const isRelated = (event: Action): boolean => wordsIn(event).some((word) => ids.has(word));
     for (const event of events.filter(isRelated).slice(0, 2)) this.nominate(event, Score.relatedEvent);
@@ -502,12 +504,12 @@ function isFirstStart(action: Action): boolean {
 }
 
 /** Whether a fault was active, in the right place, while the action was under way. */
-function hits(episode: Episode, action: Action): boolean {
-  const { atNs, endNs = Infinity, lanes, targets, isOnLinks } = episode;
+function hits(faultGroup: FaultGroup, action: Action): boolean {
+  const { atNs, endNs = Infinity, lanes, targets, isOnLinks } = faultGroup;
   if (action.kind !== 'message')
     return action.hitBy === undefined
       ? targets.includes(action.lane) && action.atNs >= atNs && action.atNs <= endNs
-      : action.hitBy === episode.event;
+      : action.hitBy === faultGroup.event;
   const isPlaced = isOnLinks
     ? lanes.length === 0 ||
       (lanesOf(action).every((lane) => lanes.includes(lane)) &&

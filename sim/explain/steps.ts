@@ -7,7 +7,7 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ExplanationColumn, MessageFate, SourceExcerpt, Step } from '../trace/explanation.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { abridge, type Action, type Capture, isSlow, type Leg, type MessageAction } from './action.ts';
-import type { Episode } from './faults.ts';
+import type { FaultGroup } from './faults.ts';
 import { rowsMax } from './select.ts';
 import { nameTransactions } from './transactions.ts';
 
@@ -96,14 +96,14 @@ export function fateOf(leg: Leg, endNs: number): MessageFate {
 export function layOut(
   layout: Layout,
   actions: readonly Action[],
-  episodes: readonly Episode[],
-  all: readonly Episode[],
+  faultGroups: readonly FaultGroup[],
+  all: readonly FaultGroup[],
 ): PlacedStep[] {
   const { columns } = layout;
-  const faults = episodes.map((episode): PlacedStep => {
-    const { atNs, endNs, label, event, targets } = episode;
+  const faults = faultGroups.map((faultGroup): PlacedStep => {
+    const { atNs, endNs, label, event, targets } = faultGroup;
     const affected = [...new Set(targets.map((lane) => columns.of(lane)))].filter((column) => column >= 0);
-    const step = { atNs, label, events: [event], fault: all.indexOf(episode), columns: affected };
+    const step = { atNs, label, events: [event], fault: all.indexOf(faultGroup), columns: affected };
     return { order: event, step: { kind: 'fault', ...step, ...(endNs !== undefined && { endNs }) } };
   });
   const starts = [...actions.map(({ order }) => order), ...faults.map(({ order }) => order)];

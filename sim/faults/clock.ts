@@ -61,7 +61,7 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   repairs: (action) => action.ppm === 0,
   shrink: (action) => smaller(action.ppm, 10).map((ppm) => ({ ...action, ppm })),
   line: (action) => `clockDrift(${action.member}, ${action.ppm})`,
-  verbs: {
+  nemesisMethods: {
     clockDrift(this: VerbHost, member: MachineRef, ppm: number): void {
       this.inject({ kind: 'clockDrift', member, ppm });
     },
@@ -95,7 +95,7 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
       msg('fault/clock-freeze-short', 'freeze clock {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `freezeClock(${action.member})`,
-  verbs: {
+  nemesisMethods: {
     freezeClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockFreeze', member });
     },
@@ -122,7 +122,7 @@ const clockThaw = fault('clockThaw', { member: aMachine })({
     ),
   repairs: () => true,
   line: (action) => `thawClock(${action.member})`,
-  verbs: {
+  nemesisMethods: {
     thawClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockThaw', member });
     },
@@ -169,7 +169,7 @@ const clockStep = fault('clockStep', {
   },
   shrink: (action) => smaller(action.byNs, 1000).map((byNs) => ({ ...action, byNs })),
   line: (action) => `clockStep(${action.member}, ${action.byNs / nsPerMs})`,
-  verbs: {
+  nemesisMethods: {
     clockStep(this: VerbHost, member: MachineRef, ms: number): void {
       checkArguments('clockStep', { ms }, { ms: stepMs });
       this.inject({ kind: 'clockStep', member, byNs: Math.round(ms * nsPerMs) });

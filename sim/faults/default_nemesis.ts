@@ -1,6 +1,6 @@
 /**
- * The nemesis of a scenario that has no script. This module lists its faults. episodes.ts decides when they
- * start and end, and aim.ts picks the I/O boundaries at which they land.
+ * The nemesis of a scenario that has no script. This module lists its faults. nemesis_rounds.ts decides when they
+ * start and end, and trigger_picker.ts picks the I/O boundaries at which they land.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
@@ -10,8 +10,8 @@ import { checkInput, UsageError } from '../base/input.ts';
 import type { DiskFaultSettings } from '../world/disk/faults.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
-import { atAnything, atDurability, atEffects, atFiles, atMessages } from './aim.ts';
-import { type DisruptionRules, Episodes, isApplication } from './episodes.ts';
+import { atAnything, atDurability, atEffects, atFiles, atMessages } from './trigger_picker.ts';
+import { type DisruptionRules, NemesisRounds, isApplication } from './nemesis_rounds.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 
 const faultFamilies = [
@@ -119,7 +119,7 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
       throw new UsageError(
         "`nemesis.faults` has 'service', but no targeted service has faults of its own. A stub's faults are opt-in, as in httpStub({ faults: ['lostResponse'] }).",
       );
-    if (allowed.length > 0) yield* new Episodes(nemesis, allowed, targetsFor).run();
+    if (allowed.length > 0) yield* new NemesisRounds(nemesis, allowed, targetsFor).run();
   };
 }
 
@@ -259,14 +259,18 @@ const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
 /** Injects a fault into one of the victim's connections, if it has any. It prefers one to `preferred`. */
 function disturbConnection(
   nemesis: Nemesis,
-  verb: 'resetConnections' | 'blackholeConnections',
+  method: 'resetConnections' | 'blackholeConnections',
   victim: number,
   preferred = 0,
 ): boolean {
   const peers = nemesis.tcpPeers(victim);
   if (peers.length === 0) return false;
   const peer = peers.includes(preferred) ? preferred : nemesis.random.pick(peers);
-  return nemesis[verb]([victim], [peer], nemesis.random.below(peers.filter((each) => each === peer).length));
+  return nemesis[method](
+    [victim],
+    [peer],
+    nemesis.random.below(peers.filter((each) => each === peer).length),
+  );
 }
 
 const badLinks: readonly Partial<LinkParameters>[] = [
@@ -279,7 +283,7 @@ const badLinks: readonly Partial<LinkParameters>[] = [
 const disruptions: readonly Disruption[] = [
   {
     family: 'crash',
-    aim: atDurability,
+    affinity: atDurability,
     endsProcess: true,
     weight: 4,
     losesUnsynced: true,
@@ -287,20 +291,20 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'crash',
-    aim: atDurability,
+    affinity: atDurability,
     endsProcess: true,
     start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
   },
   {
     family: 'kill',
-    aim: atEffects,
+    affinity: atEffects,
     endsProcess: true,
     weight: 3,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
   },
   {
     family: 'stop',
-    aim: atEffects,
+    affinity: atEffects,
     endsProcess: true,
     // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
     appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
@@ -308,7 +312,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'pause',
-    aim: atAnything,
+    affinity: atAnything,
     weight: 4,
     needsTime: true,
     start(nemesis, victim) {
@@ -319,7 +323,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'partition',
-    aim: atMessages,
+    affinity: atMessages,
     needsTime: true,
     weight: 2,
     appliesTo: hasLinks,
@@ -327,7 +331,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'partition',
-    aim: atMessages,
+    affinity: atMessages,
     needsTime: true,
     appliesTo: hasLinks,
     start: (nemesis, _, targets) =>
@@ -335,7 +339,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'partition',
-    aim: atMessages,
+    affinity: atMessages,
     needsTime: true,
     appliesTo: hasLinks,
     start(nemesis, victim) {
@@ -366,7 +370,7 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'connection',
     appliesTo: usesTcp,
-    aim: atMessages,
+    affinity: atMessages,
     weight: 4,
     isInstant: true,
     start(nemesis, victim, _, peer) {
@@ -377,7 +381,7 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'connection',
     appliesTo: usesTcp,
-    aim: atMessages,
+    affinity: atMessages,
     needsTime: true,
     start(nemesis, victim, _, peer) {
       const isActive = disturbConnection(nemesis, 'blackholeConnections', victim, peer);
@@ -419,7 +423,7 @@ const disruptions: readonly Disruption[] = [
   },
   {
     family: 'fullDisk',
-    aim: atFiles,
+    affinity: atFiles,
     appliesTo: (nemesis, machine, { faults }) =>
       usesDisk(nemesis, machine) && (faults !== undefined || isApplication(nemesis, machine)),
     start(nemesis, victim) {

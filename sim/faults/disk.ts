@@ -1,5 +1,5 @@
 /**
- * The disk faults that a nemesis can inject. Each fault type declares its damage in `harms`, and the fault
+ * The disk faults that a nemesis can inject. Each fault type declares its damage in `replicaDamage`, and the fault
  * atlas allows or vetoes it. sim/world/disk/faults.ts has the fault model: what each fault does to a member's
  * log, and how much damage a run may have.
  */
@@ -70,7 +70,8 @@ const disk = fault('disk', {
   under: aFolder.optional(),
 })({
   does: "sets a machine's fsync latency (a minimum plus an exponential part). `under` limits it to one folder. With `lyingSync`, fsync also reports success without persisting, until `diskFaults` turns that off",
-  harms: (_, action) => (action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null),
+  replicaDamage: (_, action) =>
+    action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null,
   apply: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
       const { syncMinNs, syncMeanNs, under } = action;
@@ -128,7 +129,7 @@ const disk = fault('disk', {
         : `{ syncMinMs: ${min}, syncMeanMs: ${mean}, under: ${JSON.stringify(under)} }`;
     return action.lyingSync ? null : `slowDisk(${action.member}, ${change})`;
   },
-  verbs: {
+  nemesisMethods: {
     slowDisk(
       this: VerbHost,
       member: MachineRef,
@@ -259,7 +260,7 @@ function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultS
 
 const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchema })({
   does: "replaces all fault settings of a machine's disk. Omitted settings are turned off, so `{}` clears them all",
-  harms: (world, action) => ({
+  replicaDamage: (world, action) => ({
     kinds: kindsOf(action.faults, world.diskPolicy(action.member)),
     members: [action.member],
   }),
@@ -300,7 +301,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
   repairs: (action) => Object.keys(action.faults).length === 0,
   shrink: (action) => withoutOne(action.faults).map((faults) => ({ ...action, faults })),
   line: (action, literal) => `diskFaults(${action.member}, ${literal(action.faults)})`,
-  verbs: {
+  nemesisMethods: {
     diskFaults(this: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
       checkInput(settingsInputSchema, faults, 'diskFaults');
       return setDiskFaults(this, member, faults);
@@ -319,7 +320,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
 const diskStall = fault('diskStall', { member: aMachine })({
   does: 'stalls a disk until `diskRelease`: no sync completes and no process can start',
   permits: (world, action) => !world.machine(action.member).disk.stalled,
-  harms: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
+  replicaDamage: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
   apply: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
   describe: (action, nameOf) =>
     msg('fault/disk-stall', 'stall the disk of {machine}', { machine: nameOf(action.member) }),
@@ -329,7 +330,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
       msg('fault/disk-stall-short', 'stall {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `stallDisk(${action.member})`,
-  verbs: {
+  nemesisMethods: {
     stallDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskStall', member });
     },
@@ -363,7 +364,7 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
     ),
   repairs: () => true,
   line: (action) => `releaseDisk(${action.member})`,
-  verbs: {
+  nemesisMethods: {
     releaseDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskRelease', member });
     },
@@ -423,7 +424,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
     const bytes = files.find(({ path }) => path === action.file)?.bytes ?? 0;
     return action.bits.some((bit) => bit < bytes * 8);
   },
-  harms: (world, action) => ({
+  replicaDamage: (world, action) => ({
     kinds: [corruptionKind(action.file, world.diskPolicy(action.member))],
     members: [action.member],
   }),
@@ -462,7 +463,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
     );
   },
   shrink: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
-  verbs: {
+  nemesisMethods: {
     rotDisk(this: VerbHost, member: MachineRef, place: BitRotOptions = {}): boolean {
       checkInput(rotPlace, place, 'rotDisk');
       const drawn = drawBits(
@@ -500,7 +501,7 @@ const diskSwap = fault('diskSwap', { members: pair })({
   does: 'swaps the disks of two machines that are down. A second swap puts them back',
   permits: (world, { members: [one, two] }) =>
     one !== two && [one, two].every((each) => isDownAndSynced(world.machine(each))),
-  harms: (world, { members }) =>
+  replicaDamage: (world, { members }) =>
     world.diskPolicy(members[0]).areSwapped?.(...members) === true ? null : { kinds: ['swap'], members },
   apply: (world, { members: [one, two] }, cause) => {
     for (const each of [one, two]) world.machine(each).cause = cause;
@@ -521,7 +522,7 @@ const diskSwap = fault('diskSwap', { members: pair })({
       msg('fault/disk-swap-short', 'swap {one} {two}', { one: nameOf(members[0]), two: nameOf(members[1]) }),
     ),
   line: (action) => `swapDisks(${action.members.join(', ')})`,
-  verbs: {
+  nemesisMethods: {
     swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
       for (const each of [one, two]) powerOff(this, each);
       return this.inject({ kind: 'diskSwap', members: [one, two] });
@@ -537,7 +538,7 @@ function isDownAndSynced({ isUp, booting, disk: own }: Machine): boolean {
 const diskWipe = fault('diskWipe', { member: aMachine })({
   does: 'replaces the disk of a machine that is down with an empty one',
   permits: (world, action) => isDownAndSynced(world.machine(action.member)),
-  harms: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
+  replicaDamage: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
   apply: (world, { member }, cause) =>
     world.changeDisk(member, cause, (changed) => {
       changed.wipe();
@@ -553,7 +554,7 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
       msg('fault/disk-wipe-short', 'wipe {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `wipeDisk(${action.member})`,
-  verbs: {
+  nemesisMethods: {
     wipeDisk(this: VerbHost, member: MachineRef): boolean {
       powerOff(this, member);
       return this.inject({ kind: 'diskWipe', member });

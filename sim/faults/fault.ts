@@ -1,13 +1,13 @@
 /**
  * Each fault type is defined by one record, which all code that handles the fault reads:
  *
- *     fields                     its type and its validation
- *     permits, harms, apply      its effect
- *     restores                   what heals it in the recovery phase
- *     describe, flag             its description in reports and on the timeline
- *     shrink, line               its shrink candidates, and the fault as a line of a script
- *     verbs, menu, draw          how a script, the viewer and the default nemesis inject it
- *     does                       its row in docs/reference/faults.md
+ *     fields                          its type and its validation
+ *     permits, replicaDamage, apply   its effect
+ *     restores                        what heals it in the recovery phase
+ *     describe, flag                  its description in reports and on the timeline
+ *     shrink, line                    its shrink candidates, and the fault as a line of a script
+ *     nemesisMethods, menu, draw      how a script, the viewer and the default nemesis inject it
+ *     does                            its row in docs/reference/faults.md
  *
  * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The
  * viewer loads the records too, so they must not import the simulator code that they act on.
@@ -24,9 +24,9 @@ import type { TcpNetwork } from '../world/tcp.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
 
 /** The record that defines a fault type. */
-export interface FaultType<Kind extends string, Of extends Fields, Verbs, Context> extends FaultRules<
+export interface FaultType<Kind extends string, Of extends Fields, Methods, Context> extends FaultRules<
   ActionOf<Kind, Of>,
-  Verbs,
+  Methods,
   Context
 > {
   readonly kind: Kind;
@@ -41,7 +41,7 @@ export interface FaultType<Kind extends string, Of extends Fields, Verbs, Contex
  * The behaviour of a fault type: everything except its name and parameters. An `Action` is one injection of
  * the fault, `{ kind, ...parameters }`.
  */
-export interface FaultRules<Action, Verbs, Context> {
+export interface FaultRules<Action, Methods, Context> {
   /**
    * The fault's description in docs/reference/faults.md.
    * @internal
@@ -63,7 +63,7 @@ export interface FaultRules<Action, Verbs, Context> {
    *
    * @internal
    */
-  harms?(world: Context, action: Action): ReplicaDamage | null;
+  replicaDamage?(world: Context, action: Action): ReplicaDamage | null;
   /**
    * Injects the fault. `cause` is the trace event that records it.
    * @internal
@@ -146,7 +146,7 @@ export interface FaultRules<Action, Verbs, Context> {
    * The methods that this fault type adds to the nemesis.
    * @internal
    */
-  readonly verbs?: Verbs;
+  readonly nemesisMethods?: Methods;
   /**
    * Returns the entries that the viewer's fault menu offers for a target.
    * @internal
@@ -180,9 +180,9 @@ export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
 /** Returns a function for defining fault types that act on a `Context`. It is used like `fault` below. */
 export function faultFor<Context>() {
   return <const Kind extends string, Of extends Fields>(kind: Kind, fields: Of) =>
-    <Verbs = unknown>(
-      rules: FaultRules<ActionOf<Kind, Of>, Verbs, Context>,
-    ): FaultType<Kind, Of, Verbs, Context> => ({ kind, fields, ...rules });
+    <Methods = unknown>(
+      rules: FaultRules<ActionOf<Kind, Of>, Methods, Context>,
+    ): FaultType<Kind, Of, Methods, Context> => ({ kind, fields, ...rules });
 }
 
 /**
@@ -192,15 +192,17 @@ export function faultFor<Context>() {
 export const fault = faultFor<FaultWorld>();
 
 /** The nemesis methods that these fault types add. */
-export type VerbsOf<Faults extends readonly AnyFaultType[]> = {
-  [Index in keyof Faults]: (verbs: NonNullable<Faults[Index]['verbs']>) => void;
-}[number] extends (verbs: infer All) => void
+export type NemesisMethodsOf<Faults extends readonly AnyFaultType[]> = {
+  [Index in keyof Faults]: (methods: NonNullable<Faults[Index]['nemesisMethods']>) => void;
+}[number] extends (methods: infer All) => void
   ? All
   : never;
 
 /** Collects the nemesis methods of these fault types in one object. */
-export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults): VerbsOf<Faults> {
-  return Object.assign({}, ...faults.map(({ verbs }) => verbs)) as VerbsOf<Faults>;
+export function nemesisMethodsOf<Faults extends readonly AnyFaultType[]>(
+  faults: Faults,
+): NemesisMethodsOf<Faults> {
+  return Object.assign({}, ...faults.map(({ nemesisMethods }) => nemesisMethods)) as NemesisMethodsOf<Faults>;
 }
 
 // --- The parts of the simulation that generic faults act on
@@ -291,7 +293,7 @@ export interface DiskPolicy {
    * Called before a fault that damages data is injected. Returns false to veto the fault, or true to let it
    * be injected.
    */
-  damage?(harm: ReplicaDamage): boolean;
+  damage?(damage: ReplicaDamage): boolean;
   /**
    * Whether the machine's disk has been wiped. Restarting such a machine counts as damage, because it rejoins
    * without the data that it had acknowledged.

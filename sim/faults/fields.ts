@@ -103,16 +103,16 @@ export const aDuration = millisecondsBetween(0, 9_000_000_000);
 export const aTimeout = z.union([aDuration, z.literal(Infinity)]);
 
 /**
- * Validates the arguments of the nemesis method `verb` as the script wrote them. Throws UsageError. `inject`
+ * Validates the arguments of the nemesis method `method` as the script wrote them. Throws UsageError. `inject`
  * validates only a fault's fields, so a method must call this for each argument that it converts or renames.
  */
 export function checkArguments<Name extends string>(
-  verb: string,
+  method: string,
   values: Readonly<Record<Name, unknown>>,
   types: Readonly<Record<NoInfer<Name>, z.ZodType>>,
 ): void {
   for (const [name, type] of Object.entries<z.ZodType>(types))
-    if (!type.safeParse(values[name as Name]).success) checkInput(z.object({ [name]: type }), values, verb);
+    if (!type.safeParse(values[name as Name]).success) checkInput(z.object({ [name]: type }), values, method);
 }
 
 /** The type of the exported `field` object, which provides the field types for `defineFault`. */

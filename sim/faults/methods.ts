@@ -8,7 +8,7 @@ import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
 import type { PreemptOptions } from './preemption.ts';
 
 /**
- * The nemesis methods of the generic faults. Each method is implemented in the `verbs` field of its fault
+ * The nemesis methods of the generic faults. Each method is implemented in the `nemesisMethods` field of its fault
  * type's definition. The methods are declared again here because the compiler drops docstrings from inferred
  * types.
  *

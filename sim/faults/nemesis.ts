@@ -1,7 +1,7 @@
 /**
  * The API of fault scripts: `nemesis.crash('n2'); yield* nemesis.sleep(200); nemesis.restart('n2');`.
  *
- * Each fault type contributes its own methods (its `verbs`), and a service may add more. This class adds
+ * Each fault type contributes its own methods (its `nemesisMethods`), and a service may add more. This class adds
  * queries, waits and composite faults. Methods accept names and numbers, but return and record numbers.
  * Naming a machine that the run does not have throws UsageError.
  */
@@ -23,7 +23,7 @@ import {
   type FaultWorld,
   type ProcessTarget,
   type VerbHost,
-  verbsOf,
+  nemesisMethodsOf,
 } from './fault.ts';
 import {
   aDuration,
@@ -141,7 +141,7 @@ function contains(text: string, pattern: string | RegExp = ''): boolean {
   return typeof pattern === 'string' ? text.includes(pattern) : text.search(pattern) >= 0;
 }
 
-const genericVerbs: FaultMethods = verbsOf(genericFaults);
+const genericMethods: FaultMethods = nemesisMethodsOf(genericFaults);
 
 // The constructor assigns these methods at run time, in the same way that a run adds its services' methods.
 // oxlint-disable-next-line typescript/no-unsafe-declaration-merging
@@ -158,7 +158,7 @@ export class Nemesis implements VerbHost {
 
   /** @internal */
   constructor(host: NemesisHost, group: GroupView, random: RandomStream) {
-    Object.assign(this, genericVerbs);
+    Object.assign(this, genericMethods);
     this.random = random;
     this.host = host;
     this.group = group;

@@ -140,7 +140,7 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
   shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `partitionOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
-  verbs: {
+  nemesisMethods: {
     partitionOneWay(
       this: VerbHost,
       from: MachineList,
@@ -187,7 +187,7 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `hold(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
-  verbs: {
+  nemesisMethods: {
     hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('hold', { types }, { types: only });
       this.inject({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
@@ -294,7 +294,7 @@ const letThrough = fault('letThrough', {
     const { from, to, how, only: types, first } = action;
     return `letThrough(${literal(from)}, ${literal(to)}, ${literal({ how, only: types, first })})`;
   },
-  verbs: {
+  nemesisMethods: {
     letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
       checkInput(letThroughChoice, choice, 'letThrough');
       const { how = 'inOrder', ...rest } = choice;
@@ -338,7 +338,7 @@ const release = fault('release', { from: endpointList, to: endpointList })({
   repairs: () => true,
   shrink: (action) => fewerEnds(action),
   line: (action, literal) => `release(${literal(action.from)}, ${literal(action.to)})`,
-  verbs: {
+  nemesisMethods: {
     release(this: VerbHost, from: MachineList, to: MachineList): void {
       this.inject({ kind: 'release', from, to });
     },
@@ -361,7 +361,7 @@ const heal = fault(
   flag: () => faultLabel(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,
   line: () => 'heal()',
-  verbs: {
+  nemesisMethods: {
     heal(this: VerbHost): void {
       this.inject({ kind: 'heal' });
     },
@@ -443,7 +443,7 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     const delays = { delayMinMs: delayMinNs / nsPerMs, delayMeanMs: delayMeanNs / nsPerMs };
     return `links(${literal({ ...rates, ...delays })})`;
   },
-  verbs: {
+  nemesisMethods: {
     links(this: VerbHost, change: LinksChange): void {
       checkInput(linksChange, change, 'links');
       const usual = this.usualLinks;
@@ -542,7 +542,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
     };
     return `link(${literal(action.from)}, ${literal(action.to)}, ${literal(change)})`;
   },
-  verbs: {
+  nemesisMethods: {
     link(this: VerbHost, from: MachineList, to: MachineList, change: LinkChange): void {
       checkInput(linkChange, change, 'link');
       const { delayMinMs, delayMeanMs, ...rest } = change;
@@ -600,7 +600,7 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
   shrink: (action) => fewerEnds(action),
   line: (action, literal) =>
     `clog(${literal(action.from)}, ${literal(action.to)}, ${action.forNs / nsPerMs})`,
-  verbs: {
+  nemesisMethods: {
     clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
       checkArguments('clog', { forMs }, { forMs: aDuration });
       this.inject({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });

@@ -107,7 +107,7 @@ export const preempt = fault('preempt', {
     };
     return `preempt(${member}, ${literal(options)})`;
   },
-  verbs: {
+  nemesisMethods: {
     preempt(this: VerbHost, member: MachineRef, options: PreemptOptions = {}): void {
       const { lines, afterMs, forMs = 1000, oneIn = lines ? 1 : 30, stallMs = 10 } = options;
       checkArguments(

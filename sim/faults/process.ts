@@ -130,7 +130,7 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
     crashModes.slice(0, crashModes.indexOf(action.mode)).map((mode) => ({ ...action, mode })),
   line: (action, literal) =>
     `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
-  verbs: {
+  nemesisMethods: {
     crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
       if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
@@ -167,7 +167,7 @@ const restart = fault(
    * Reports the damage that this restart would cause. A member has lost acknowledged data if it starts on a
    * wiped disk, or on a page cache that still serves data from a failed sync.
    */
-  harms(world, action) {
+  replicaDamage(world, action) {
     const { disk, isUp, booting } = world.machine(action.member);
     if (isUp || booting) return null;
     const kinds: DamageKind[] = [];
@@ -185,7 +185,7 @@ const restart = fault(
     faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
   line: lineOf('restart'),
-  verbs: {
+  nemesisMethods: {
     restart(this: VerbHost, member: MachineRef, process?: string): boolean {
       if (!this.canStart(member, process)) return true;
       if (!this.isUp(member) && this.disk(member).hidesLoss)
@@ -215,7 +215,7 @@ const pause = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('pause'),
-  verbs: {
+  nemesisMethods: {
     pause(this: VerbHost, member: MachineRef, process?: string): void {
       if (this.isUp(member, process) && !this.isPaused(member, process))
         this.inject({ kind: 'pause', member, ...named(process) });
@@ -245,7 +245,7 @@ const resume = fault(
     faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
   line: lineOf('resume'),
-  verbs: {
+  nemesisMethods: {
     resume(this: VerbHost, member: MachineRef, process?: string): void {
       if (this.isPaused(member, process)) this.inject({ kind: 'resume', member, ...named(process) });
     },
@@ -271,7 +271,7 @@ const stop = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('stop'),
-  verbs: {
+  nemesisMethods: {
     stop(this: VerbHost, member: MachineRef, process?: string): boolean {
       return this.inject({ kind: 'stop', member, ...named(process) });
     },
@@ -298,7 +298,7 @@ const kill = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('kill'),
-  verbs: {
+  nemesisMethods: {
     kill(this: VerbHost, member: MachineRef, process?: string): boolean {
       return this.inject({ kind: 'kill', member, ...named(process) });
     },
@@ -345,7 +345,7 @@ const upgrade = fault('upgrade', { ...processFields, version: z.string() })({
     ),
   line: ({ member, version, process }, literal) =>
     `upgrade(${member}, ${literal(version)}${process === undefined ? '' : `, ${literal(process)}`})`,
-  verbs: {
+  nemesisMethods: {
     upgrade(this: VerbHost, member: MachineRef, version: string, process?: string): void {
       this.inject({ kind: 'upgrade', member, ...named(process), version });
     },

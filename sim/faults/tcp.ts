@@ -41,9 +41,9 @@ function describeConnections({ from, to, nth }: ConnectionChoice, nameOf: NameOf
     : msg('fault/one-connection', 'a connection between {from} and {to}', ends);
 }
 
-function connectionLine(verb: string) {
+function connectionLine(method: string) {
   return ({ from, to, nth }: ConnectionChoice, literal: (value: unknown) => string): string =>
-    `${verb}(${literal(from)}, ${literal(to)}${nth === undefined ? '' : `, ${nth}`})`;
+    `${method}(${literal(from)}, ${literal(to)}${nth === undefined ? '' : `, ${nth}`})`;
 }
 
 const tcpReset = fault(
@@ -64,7 +64,7 @@ const tcpReset = fault(
     ),
   shrink: (action) => fewerEnds(action),
   line: connectionLine('resetConnections'),
-  verbs: {
+  nemesisMethods: {
     resetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpReset', from, to, ...(nth === undefined ? {} : { nth }) });
     },
@@ -93,7 +93,7 @@ const tcpBlackhole = fault(
     ),
   shrink: (action) => fewerEnds(action),
   line: connectionLine('blackholeConnections'),
-  verbs: {
+  nemesisMethods: {
     blackholeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpBlackhole', from, to, ...(nth === undefined ? {} : { nth }) });
     },
@@ -152,7 +152,7 @@ const tcpSegmentation = fault('tcpSegmentation', {
   repairs: ({ mode }) => mode === 'normal',
   shrink: (action) => fewerMachines(action),
   line: ({ machines, mode }, literal) => `segmentation(${literal(machines)}, ${literal(mode)})`,
-  verbs: {
+  nemesisMethods: {
     segmentation(this: VerbHost, machines: MachineList, mode: Segmentation): void {
       this.inject({ kind: 'tcpSegmentation', machines, mode });
     },
@@ -184,7 +184,7 @@ const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow
   repairs: ({ mode }) => mode === 'normal',
   shrink: (action) => fewerMachines(action),
   line: ({ machines, mode }, literal) => `dns(${literal(machines)}, ${literal(mode)})`,
-  verbs: {
+  nemesisMethods: {
     dns(this: VerbHost, machines: MachineList, mode: DnsMode): void {
       this.inject({ kind: 'dns', machines, mode });
     },

@@ -119,7 +119,7 @@ export const scenarioSchema: z.ZodObject = z
     check: plainFunction,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
-    mustEarnPass: z.boolean(),
+    rejectsVacuousPass: z.boolean(),
   } satisfies ShapeOf<CompleteScenario>)
   .partial();
 
@@ -144,7 +144,7 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     expectsRequests:
       given.input === undefined &&
       (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
-    mustEarnPass: true,
+    rejectsVacuousPass: true,
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,

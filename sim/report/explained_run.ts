@@ -5,7 +5,7 @@ import type { AnyService } from '../run/scenario/service.ts';
 import { readProjectFile } from '../runtimes/node/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { countEpisodes } from '../explain/faults.ts';
+import { countFaultGroups } from '../explain/faults.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
 import { formatKnobs } from '../base/format_values.ts';
@@ -37,7 +37,7 @@ export function explainedShrunk(
   options: ExplainOptions = {},
 ): RunFile {
   const { scenario } = request;
-  const faultsBefore = countEpisodes(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
+  const faultsBefore = countFaultGroups(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
   return explained(request, shrunk.file, {
     shrunk: { faultsBefore, isMinimal: shrunk.exhausted },
     ...options,

@@ -1,5 +1,5 @@
 /** The line that says what a passing test did. */
-import { alwaysEmptySources } from '../run/verdict/earned_pass.ts';
+import { alwaysEmptySources } from '../run/verdict/vacuity.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { plural } from './format.ts';

@@ -11,7 +11,7 @@ import {
   type SwarmResult,
   type SwarmTally,
   tally,
-  unearnedReasons,
+  swarmInconclusiveReasons,
 } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { exitCodes } from './exit_codes.ts';
@@ -38,8 +38,8 @@ interface CampaignResults {
    * inconclusive.
    */
   readonly missing: readonly string[];
-  /** The reasons why a swarm without failures has not earned a pass. */
-  readonly inconclusive: ReturnType<typeof unearnedReasons>;
+  /** The reasons why a swarm without failures is inconclusive. */
+  readonly inconclusive: ReturnType<typeof swarmInconclusiveReasons>;
   /** The sum over all files, as if the shards had run at the same time. */
   readonly seedsPerMinute: number;
   readonly elapsedMs: number;
@@ -84,7 +84,7 @@ export function collect(
     counted,
     goalRuns,
     reasons,
-    inconclusive: reasons.length > 0 ? [] : unearnedReasons(counted, checkGoals ? 'test' : 'sample'),
+    inconclusive: reasons.length > 0 ? [] : swarmInconclusiveReasons(counted, checkGoals ? 'test' : 'sample'),
     missing: missingParts(files, allShards),
     seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
     elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
@@ -226,8 +226,8 @@ function verdictLines(collected: CampaignResults, style: Style): string[] {
   const open = doubts(collected);
   if (open.length === 0)
     return [formatVerdict('passed', `${held}: ${summarizePass(counted.results)}`, style)];
-  const unearned = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
-  const reason = unearned === '' ? held : `${held}, but not exercised: ${unearned}`;
+  const unexercised = [...new Set(collected.inconclusive.map(({ id }) => id))].join(', ');
+  const reason = unexercised === '' ? held : `${held}, but not exercised: ${unexercised}`;
   return [...open.map((line) => wrapped(line, '  ')), formatVerdict('inconclusive', reason, style)];
 }
 

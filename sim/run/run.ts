@@ -31,7 +31,7 @@ import { deterministic } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { explainedBy } from './verdict/earned_pass.ts';
+import { explainedBy } from './verdict/vacuity.ts';
 import { countFaultFamilies } from './verdict/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
 import { DrawnInput } from './workload/input.ts';
@@ -161,7 +161,9 @@ export class Run {
     const injector = new FaultInjector(world);
     world.faultsEndNs = durationMs * nsPerMs;
     world.recordedModules = request.modules;
-    this.request = scenario.mustEarnPass ? { ...request, scenario: this.reads.watch(scenario) } : request;
+    this.request = scenario.rejectsVacuousPass
+      ? { ...request, scenario: this.reads.watch(scenario) }
+      : request;
     this.world = world;
     this.injector = injector;
     this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
@@ -516,16 +518,16 @@ export class Run {
     const unexercised = modelReport.checks.find(({ status }) => status === 'not exercised');
     const { world, injector } = this;
     const { scenario } = this.request;
-    const { mustEarnPass = false, workload, operationKind } = scenario;
+    const { rejectsVacuousPass = false, workload, operationKind } = scenario;
     // A write that succeeded in the setup must not hide that every write of the workload failed.
     const outside = new Set(this.phases.operations);
     const history =
-      mustEarnPass && workload !== undefined
+      rejectsVacuousPass && workload !== undefined
         ? this.clients.history().filter(({ id }) => !outside.has(id))
         : [];
     return {
       faults: countFaultFamilies(injector.record, injector.faults, world.links),
-      expectsFaults: mustEarnPass && injectsFaults(scenario),
+      expectsFaults: rejectsVacuousPass && injectsFaults(scenario),
       reads: this.reads.list(world),
       operations: countOperations(world, history, operationKind, this.clients.errors),
       ...(unexercised && { unexercisedModel: unexercised.id }),

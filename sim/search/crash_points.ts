@@ -16,7 +16,7 @@ import { UsageError, wholeNumber } from '../base/input.ts';
 import { type NemesisOptions, targetsOf } from '../faults/default_nemesis.ts';
 import type { FaultAction, ScheduledFault } from '../faults/schedule.ts';
 import { type FaultTrigger, triggerAt } from '../faults/trigger.ts';
-import { type InconclusiveReason, inconclusiveReasons } from '../run/verdict/earned_pass.ts';
+import { type InconclusiveReason, inconclusiveReasons } from '../run/verdict/vacuity.ts';
 import { originOf, withOrigin } from '../run/scenario/origin.ts';
 import { openRun, type RunRequest, runScenario } from '../run/run.ts';
 import type { AnyService } from '../run/scenario/service.ts';

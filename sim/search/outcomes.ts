@@ -19,12 +19,12 @@ import type { Violation } from '../trace/violation.ts';
 export function mayDependOnOutcomes(
   { id, messageId, fields, evidence, operations }: Violation,
   { info: { lanes, activity }, trace }: RunFile,
-  { mustEarnPass, model }: CompleteScenario,
+  { rejectsVacuousPass, model }: CompleteScenario,
 ): boolean {
   if (id === noFailure.id)
     return lanes.some(({ kind, name }) => kind === 'client' && name === fields['machine']);
   // The workloads of built-in scenarios expect any operation to fail.
-  if (mustEarnPass !== true) return false;
+  if (rejectsVacuousPass !== true) return false;
   const readsNotes = (reader: string): boolean =>
     activity?.reads.some((each) => each.property === reader && each.source === 'notes' && !each.isEmpty) ===
     true;

@@ -6,7 +6,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { isAnnotation } from '../faults/schedule.ts';
-import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/verdict/earned_pass.ts';
+import { type InconclusiveReason, inconclusiveReasons, type Scope } from '../run/verdict/vacuity.ts';
 import type { Activity } from '../trace/activity.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions, RunWarning } from '../trace/run_info.ts';
@@ -370,8 +370,8 @@ export function failureReasons(counted: SwarmTally, goalRuns: number): Structure
   return reasons;
 }
 
-/** Returns why a swarm without failures is inconclusive. The list is empty if it has earned a pass. */
-export function unearnedReasons(
+/** Returns why a swarm without failures is inconclusive. The list is empty if it passes. */
+export function swarmInconclusiveReasons(
   { results }: SwarmTally,
   scope: Scope,
 ): (InconclusiveReason & { readonly scenario?: string })[] {

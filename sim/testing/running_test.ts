@@ -11,7 +11,7 @@ import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { isBuiltIn } from '../run/scenario/origin.ts';
-import { inconclusiveReasons } from '../run/verdict/earned_pass.ts';
+import { inconclusiveReasons } from '../run/verdict/vacuity.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import type { ShrinkOptions } from '../search/shrink.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
@@ -342,7 +342,7 @@ class RunningTest {
   }
 
   /**
-   * Prints and returns the summary of a test in which no seed failed. Throws unless it has earned its pass.
+   * Prints and returns the summary of a test in which no seed failed. Throws if the pass is vacuous.
    */
   private confirmPass(passes: readonly SwarmResult[]): string {
     const { name, options } = this;

@@ -90,15 +90,15 @@ async function stageRound(browser: TestBrowser, home: string): Promise<void> {
     [5, metrics.stage5],
     [51, metrics.stage51],
   ] as const) {
-    const { page: film } = await browser.open(home);
+    const { page: stagePage } = await browser.open(home);
     const link = `trace=traces/stage${members}.detcd&stage&t=3000000000`;
-    const { frameMs, scriptMs, taskMs } = await measureStage(film, link);
+    const { frameMs, scriptMs, taskMs } = await measureStage(stagePage, link);
     values.push(frameMs);
     if (members === 5) {
       metrics.stage5Script.values.push(scriptMs);
       metrics.stage5Task.values.push(taskMs);
     }
-    await film.close();
+    await stagePage.close();
   }
 }
 

@@ -13,7 +13,7 @@ import type { Side } from '../model/sides.ts';
 import type { Box, Point } from './ring_canvas.ts';
 
 /** The machines and clients to place on the stage, and the space that they need. */
-export interface Cast {
+export interface LayoutInput {
   /** The sides, with only the clients that are drawn. */
   readonly sides: readonly Side[];
   /** All clients that are drawn. Those that are in no side reach across the walls. */
@@ -44,12 +44,12 @@ const headroom = 7;
 const wallWidth = 16;
 const radiusMin = 7;
 
-export function layOut(area: Box, cast: Cast): RingLayout {
-  const { sides, clients, clientHeight } = cast;
+export function layOut(area: Box, input: LayoutInput): RingLayout {
+  const { sides, clients, clientHeight } = input;
   const clientsHeight =
     clients.length === 0
       ? 0
-      : clientHeight + Math.min(44, Math.max(cast.clientGapMin, area.height * 0.2 - 44));
+      : clientHeight + Math.min(44, Math.max(input.clientGapMin, area.height * 0.2 - 44));
   const isDivided = clients.every((client) => sides.some((side) => side.clients.includes(client)));
   const columns = columnsOf({ ...area, height: area.height - (isDivided ? 0 : clientHeight + 4) }, sides);
   const rings = columns.map((column) => ({ ...column, height: area.height - clientsHeight }));
@@ -63,9 +63,9 @@ export function layOut(area: Box, cast: Cast): RingLayout {
   );
   const count = sides.reduce((sum, { machines }) => sum + machines.length, 0);
   const placesAt = (radius: number): [number, Point][] =>
-    sides.flatMap(({ machines }, at) => placeRing(rings[at] as Box, machines, radius, chipsWidth, cast));
-  let radius = Math.floor(Math.min(cast.radiusMax, (2 * area.width) / Math.max(1, count)));
-  while (radius > radiusMin && isCrowded(placesAt(radius), radius, chipsWidth, cast)) radius--;
+    sides.flatMap(({ machines }, at) => placeRing(rings[at] as Box, machines, radius, chipsWidth, input));
+  let radius = Math.floor(Math.min(input.radiusMax, (2 * area.width) / Math.max(1, count)));
+  while (radius > radiusMin && isCrowded(placesAt(radius), radius, chipsWidth, input)) radius--;
 
   const places = new Map(placesAt(radius));
   const rows = isDivided
@@ -107,7 +107,7 @@ function placeRing(
   machines: readonly number[],
   radius: number,
   chipsWidth: number,
-  { chipHeight, sides }: Cast,
+  { chipHeight, sides }: LayoutInput,
 ): [number, Point][] {
   const { length } = machines;
   const firstAngle =
@@ -144,7 +144,7 @@ function isCrowded(
   places: readonly [number, Point][],
   radius: number,
   chipsWidth: number,
-  { chipHeight }: Cast,
+  { chipHeight }: LayoutInput,
 ): boolean {
   // Large circles also leave room for the messages between them.
   const gap = places.length > 9 ? 3 : Math.max(2 * rim, 3 * (radius - 26));

@@ -395,7 +395,7 @@ export interface SwarmReport {
   readonly passed: boolean;
   /** The reasons why the swarm failed. */
   readonly reasons: readonly StructuredMessage[];
-  /** The reasons why a swarm without failures has not earned a pass. */
+  /** The reasons why a swarm without failures is inconclusive. */
   readonly inconclusive: readonly StructuredMessage[];
   readonly files: readonly string[];
   readonly runs: number;

@@ -106,7 +106,7 @@ export function openRun(
       side,
       page: root.querySelector('.run') ?? root,
       announce,
-      setStage: (cast, isShown) => stage((made) => made.set(cast, isShown)),
+      setStage: (setup, isShown) => stage((made) => made.set(setup, isShown)),
       playStage: () => new Promise((done) => stage((made) => void made.playToEnd().then(done))),
       skipStage: () => stage((made) => made.skipToEnd()),
       compareWith: (other, name) => compare.with(other, name),

@@ -59,22 +59,22 @@ export function advancePlayback(
 ): number {
   const { startNs } = operations.columns;
   const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
-  let aimNs = atNs + usualRate * elapsedMs;
+  let targetNs = atNs + usualRate * elapsedMs;
   const slowFor = (fromNs: number, forNs: number, realMs: number): void => {
     if (fromNs + forNs > atNs)
-      aimNs = Math.min(
-        aimNs,
+      targetNs = Math.min(
+        targetNs,
         Math.max(atNs, fromNs) + (Math.max(forNs, messages.typicalFlightNs) * elapsedMs) / realMs,
       );
   };
-  for (const row of messagesTouching(messages, atNs, aimNs, 2000)) {
+  for (const row of messagesTouching(messages, atNs, targetNs, 2000)) {
     const [group, sentNs] = [messages.groups[row], messages.sentNs[row] as number];
     if (!isShown(group, plain)) continue;
     if (group === Group.vote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
       slowFor(sentNs, visibleEndNs(messages, row) - sentNs, group === Group.vote ? voteMs : messageMs);
   }
   for (const flag of flags) slowFor(flag.atNs, messages.typicalFlightNs, voteMs);
-  return aimNs;
+  return targetNs;
 }
 
 /**
@@ -219,7 +219,7 @@ export interface StageSetup {
 const stepMsMax = 7000;
 
 /** Returns the wall time, in ms, to play from `fromNs` to `toNs`. The result is capped at five minutes. */
-function filmMs(model: RunModel, fromNs: number, toNs: number): number {
+function playbackMs(model: RunModel, fromNs: number, toNs: number): number {
   let ms = 0;
   for (let atNs = fromNs; atNs < toNs && ms < 300_000; ms += 100) atNs = advancePlayback(model, atNs, 100);
   return ms;
@@ -475,7 +475,7 @@ export class Stage {
     const [atNs, speed] = [Math.ceil(this.atNs), Number(this.speed.value)];
     try {
       const [{ openSharing }, address] = await Promise.all([import('./stage_share.ts'), this.host.address()]);
-      const film = {
+      const animation = {
         model,
         view: this.view,
         atNs,
@@ -484,7 +484,7 @@ export class Stage {
         newsAt: (ns: number) => newsAt(model, ns, plain, this.lessonStep()),
         after: (ns: number, elapsedMs: number) => advancePlayback(model, ns, elapsedMs * speed, plain),
       };
-      openSharing(film, this.element);
+      openSharing(animation, this.element);
     } catch (error) {
       this.news.textContent = t`It cannot be shared: ${reasonOf(error)}`;
     }
@@ -519,7 +519,7 @@ export class Stage {
       return this.restAt(model.trace.timesNs[selected] ?? this.atNs);
     if (this.atNs < window.startNs || this.atNs > this.endNs) this.atNs = window.startNs;
     if (this.isInLesson && this.plain === null)
-      this.hurry = Math.max(1, filmMs(model, this.atNs, this.endNs) / stepMsMax);
+      this.hurry = Math.max(1, playbackMs(model, this.atNs, this.endNs) / stepMsMax);
     else this.hurry = 1;
     this.play(true);
   }

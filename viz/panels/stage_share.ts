@@ -16,7 +16,7 @@ import { reasonOf, t } from '../model/text.ts';
 import { type Picture, pngOf } from './svg_picture.ts';
 
 /** The state of the cluster animation at the moment when the user shares it. */
-export interface Film {
+export interface SharedAnimation {
   readonly model: RunModel;
   readonly view: RingView;
   readonly atNs: number;
@@ -30,7 +30,7 @@ export interface Film {
 }
 
 /** Opens the share dialog, which removes itself when closed. */
-export function openSharing(film: Film, place: HTMLElement): void {
+export function openSharing(animation: SharedAnimation, place: HTMLElement): void {
   const status = h('p', { class: 'share-status', role: 'status' });
   const dialog = h(
     'dialog',
@@ -41,10 +41,10 @@ export function openSharing(film: Film, place: HTMLElement): void {
       h('h2', { id: 'share-title' }, t`Share this moment`),
       button('\u00d7', t`Close`, () => dialog.close(), 'close'),
     ),
-    film.link === null
+    animation.link === null
       ? h('p', {}, t`This run came from a file and cannot be reproduced here, so it has no link.`)
-      : links(film.link, status),
-    ...files(film, status),
+      : links(animation.link, status),
+    ...files(animation, status),
     status,
   );
   place.append(dialog);
@@ -100,8 +100,8 @@ function qrCode(link: string): Element {
 
 const usualClipNs = 3e9;
 
-function files(film: Film, status: HTMLElement): HTMLElement[] {
-  const { info } = film.model;
+function files(animation: SharedAnimation, status: HTMLElement): HTMLElement[] {
+  const { info } = animation.model;
   const showStatus = (message: string): void => void (status.textContent = message);
   const saver = (kind: string, make: () => Blob | Promise<Blob>): HTMLElement => {
     const name = `${info.scenario}-stage.${kind.toLowerCase()}`.replaceAll(/[^\w.-]+/g, '-');
@@ -116,18 +116,18 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
     };
     return button(kind, t`Save as ${kind}`, () => void save());
   };
-  const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
+  const toNs = Math.min(animation.endNs, animation.atNs + usualClipNs);
   // Choose the clip's default time range. It normally starts at the playback position. If little of the run
   // lies ahead, as in a live run, the clip covers the preceding seconds instead.
   const [from, to] = [
-    toNs - film.atNs > usualClipNs / 10 ? film.atNs : Math.max(0, toNs - usualClipNs),
+    toNs - animation.atNs > usualClipNs / 10 ? animation.atNs : Math.max(0, toNs - usualClipNs),
     toNs,
   ].map((ns) => h('input', { type: 'number', min: 0, step: 'any', value: Math.ceil(ns / 1e6) / 1000 })) as [
     HTMLInputElement,
     HTMLInputElement,
   ];
   const clip = (): Promise<Blob> =>
-    gifOf(film, framesOf(film, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
+    gifOf(animation, framesOf(animation, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
       if (!status.isConnected) throw new Error(t`the dialog was closed`);
       showStatus(t`Picture ${done} of ${of}`);
     });
@@ -136,8 +136,8 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
       'div',
       { class: 'share-line' },
       h('span', {}, t`This picture`),
-      saver('SVG', () => new Blob([pictureAt(film, film.atNs).text], { type: 'image/svg+xml' })),
-      saver('PNG', () => pngOf(pictureAt(film, film.atNs))),
+      saver('SVG', () => new Blob([pictureAt(animation, animation.atNs).text], { type: 'image/svg+xml' })),
+      saver('PNG', () => pngOf(pictureAt(animation, animation.atNs))),
     ),
     h(
       'div',
@@ -160,7 +160,12 @@ const newRing = (): SVGSVGElement => svg('svg', { x: 12, y: newsHeight, ...ringS
  * Renders the stage and its headline as a self-contained SVG. The frames of a clip share one `ring`, in which the
  * machines move with the clip's time `nowMs`.
  */
-function pictureAt({ model, view, newsAt }: Film, atNs: number, ring = newRing(), nowMs = 0): Picture {
+function pictureAt(
+  { model, view, newsAt }: SharedAnimation,
+  atNs: number,
+  ring = newRing(),
+  nowMs = 0,
+): Picture {
   const { palette } = view;
   new Ring(ring, model, atNs, { ...view, offscreen: { ...ringSize, nowMs } }).draw();
   const message = newsAt(atNs);
@@ -191,7 +196,7 @@ const clipMsMax = 40_000;
 const restMs = 1500;
 
 /** Returns the virtual time of each frame. Throws an Error with a user-facing message. */
-function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): number[] {
+function framesOf({ after, endNs }: SharedAnimation, fromNs: number, untilNs: number): number[] {
   const toNs = Math.min(endNs, untilNs);
   if (!(fromNs >= 0 && fromNs < toNs))
     throw new Error(t`a clip must start before it ends, between 0 and ${(endNs / 1e9).toFixed(3)} s`);
@@ -208,13 +213,13 @@ function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): numb
 const transparent = 255;
 
 async function gifOf(
-  film: Film,
+  animation: SharedAnimation,
   frames: readonly number[],
   progress: (done: number, of: number) => void,
 ): Promise<Blob> {
   const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
   if (context === null) throw new Error(t`this browser does not support canvas drawing`);
-  const colors = new Colors(film.view.palette);
+  const colors = new Colors(animation.view.palette);
   const ring = newRing();
   const bytes: number[] = [];
   const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });
@@ -222,7 +227,7 @@ async function gifOf(
   for (const [number, atNs] of frames.entries()) {
     progress(number + 1, frames.length);
     const image = new Image();
-    image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(film, atNs, ring, number * frameMs).text)}`;
+    image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(animation, atNs, ring, number * frameMs).text)}`;
     await image.decode(); // oxlint-disable-line no-await-in-loop -- each frame depends on the previous one
     context.drawImage(image, 0, 0);
     const pixels = new Uint32Array(context.getImageData(0, 0, width, height).data.buffer);

@@ -248,9 +248,9 @@ export class Playhead {
     const { durationNs } = session.model;
     const { startNs, endNs } = session.window;
     const beforeNs = session.playheadNs;
-    const aimNs = beforeNs + (elapsedMs / 1000) * rateNs(this.speed, endNs - startNs);
-    const stop = this.stops.find(({ atNs }) => atNs > beforeNs && atNs <= aimNs);
-    const atNs = Math.min(durationNs, stop?.atNs ?? aimNs);
+    const targetNs = beforeNs + (elapsedMs / 1000) * rateNs(this.speed, endNs - startNs);
+    const stop = this.stops.find(({ atNs }) => atNs > beforeNs && atNs <= targetNs);
+    const atNs = Math.min(durationNs, stop?.atNs ?? targetNs);
     this.follow(beforeNs, atNs, glides);
     session.play(atNs);
     if (stop !== undefined) {

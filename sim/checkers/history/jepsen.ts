@@ -7,8 +7,8 @@
  *     {"process": 3, "type": "invoke", "f": "cas", "value": [1, 2]}
  *
  * `ok` means the operation took effect and the value is its result. `fail` means it had no effect. `info`
- * means the outcome is unknown. An operation's `:f` field, such as `:cas`, is called its verb here. The kind
- * of test is inferred from the verbs, using the `workloads` table below.
+ * means the outcome is unknown. An operation's `:f` field, such as `:cas`, names its function. The kind
+ * of test is inferred from the functions, using the `workloads` table below.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
@@ -223,8 +223,8 @@ function keywordOf(value: Edn | undefined): string | null {
  * Normalizes an operation's name (`:f`). Maelstrom's `broadcast` is an `add` to a grow-only set, and a
  * `final-read` is a `read`.
  */
-function kindOf(verb: string): string {
-  return verb === 'broadcast' ? 'add' : verb === 'final-read' ? 'read' : verb;
+function kindOf(fn: string): string {
+  return fn === 'broadcast' ? 'add' : fn === 'final-read' ? 'read' : fn;
 }
 
 /** Reads event maps in EDN or JSON, skipping nemesis events. Throws HistoryFormatError. */
@@ -266,11 +266,11 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
 // --- workload detection
 
 /**
- * A kind of Jepsen test, recognized by its operation names (`verbs`, the `:f` values). `models` lists the
+ * A kind of Jepsen test, recognized by its operation names (`functions`, the `:f` values). `models` lists the
  * models that can check it, and the first is the default.
  */
 interface Workload {
-  readonly verbs: readonly string[];
+  readonly functions: readonly string[];
   readonly models: readonly string[];
   /** A further condition on the history, for workloads that use the same operation names. */
   readonly matches?: (operations: readonly JepsenOperation[]) => boolean;
@@ -281,49 +281,49 @@ export const isolation = 'isolation';
 
 const workloads: readonly Workload[] = [
   {
-    verbs: ['txn', 'poll', 'send', 'subscribe', 'assign', 'crash', 'debug-topic-partitions'],
+    functions: ['txn', 'poll', 'send', 'subscribe', 'assign', 'crash', 'debug-topic-partitions'],
     models: ['kafka'],
     matches: hasStep(/^(?:poll|send)$/),
   },
-  { verbs: ['txn'], models: ['multi-register', isolation], matches: hasStep(/^(?:read|write)$/) },
-  { verbs: ['txn'], models: ['multi-register'], matches: writesAgain },
-  { verbs: ['txn'], models: [isolation, 'multi-register', 'long-fork'] },
+  { functions: ['txn'], models: ['multi-register', isolation], matches: hasStep(/^(?:read|write)$/) },
+  { functions: ['txn'], models: ['multi-register'], matches: writesAgain },
+  { functions: ['txn'], models: [isolation, 'multi-register', 'long-fork'] },
   {
-    verbs: ['read', 'write'],
+    functions: ['read', 'write'],
     models: ['multi-register'],
     matches: (all) => hasStep(/^[rw]$/)(all) && (writesAgain(all) || all[0]?.input.key !== undefined),
   },
   {
-    verbs: ['read', 'write'],
+    functions: ['read', 'write'],
     models: ['long-fork', isolation, 'multi-register'],
     matches: hasStep(/^[rw]$/),
   },
-  { verbs: ['add', 'read', 'write'], models: ['sequential'], matches: isOfParts },
-  { verbs: ['read', 'write'], models: ['comments'], matches: isOfAll },
-  { verbs: ['read'], models: ['bank', 'bank-negative-balances'], matches: isOfAccounts },
-  { verbs: ['read', 'write', 'cas'], models: ['registers'] },
-  { verbs: ['get', 'put', 'append'], models: ['texts'] },
-  { verbs: ['acquire', 'release'], models: ['mutex', 'owned-mutex', 'reentrant-mutex', 'semaphore'] },
-  { verbs: ['enqueue', 'dequeue'], models: ['unordered-queue', 'fifo-queue', 'total-queue'] },
-  { verbs: ['enqueue', 'dequeue', 'drain'], models: ['total-queue'] },
-  { verbs: ['push', 'pop'], models: ['stack'] },
+  { functions: ['add', 'read', 'write'], models: ['sequential'], matches: isOfParts },
+  { functions: ['read', 'write'], models: ['comments'], matches: isOfAll },
+  { functions: ['read'], models: ['bank', 'bank-negative-balances'], matches: isOfAccounts },
+  { functions: ['read', 'write', 'cas'], models: ['registers'] },
+  { functions: ['get', 'put', 'append'], models: ['texts'] },
+  { functions: ['acquire', 'release'], models: ['mutex', 'owned-mutex', 'reentrant-mutex', 'semaphore'] },
+  { functions: ['enqueue', 'dequeue'], models: ['unordered-queue', 'fifo-queue', 'total-queue'] },
+  { functions: ['enqueue', 'dequeue', 'drain'], models: ['total-queue'] },
+  { functions: ['push', 'pop'], models: ['stack'] },
   {
-    verbs: ['add', 'read'],
+    functions: ['add', 'read'],
     models: ['eventual-counter', 'counter-bounds', 'counter'],
     matches: (all) => isCounted(all) && all.some(isFinal),
   },
   {
-    verbs: ['add', 'read'],
+    functions: ['add', 'read'],
     models: ['counter-bounds', 'counter', 'eventual-counter', 'set', 'linearizable-set'],
     matches: isCounted,
   },
-  { verbs: ['add', 'read'], models: ['set', 'linearizable-set', 'counter-bounds', 'counter'] },
+  { functions: ['add', 'read'], models: ['set', 'linearizable-set', 'counter-bounds', 'counter'] },
   // With removals a missing element may be legitimate, so only a linearizability check applies.
-  { verbs: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
-  { verbs: ['generate'], models: ['unique-ids', 'growing-ids'] },
-  { verbs: ['transfer', 'read'], models: ['bank', 'bank-negative-balances'] },
-  { verbs: ['write', 'watch', 'final-watch'], models: ['watch'] },
-  { verbs: ['echo'], models: ['echo'] },
+  { functions: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
+  { functions: ['generate'], models: ['unique-ids', 'growing-ids'] },
+  { functions: ['transfer', 'read'], models: ['bank', 'bank-negative-balances'] },
+  { functions: ['write', 'watch', 'final-watch'], models: ['watch'] },
+  { functions: ['echo'], models: ['echo'] },
 ];
 
 /** The names of all models for Jepsen workloads, excluding isolation levels. */
@@ -339,9 +339,9 @@ function stepsIn(value: Edn): readonly (readonly Edn[])[] {
   return isList ? (value as readonly (readonly Edn[])[]) : [];
 }
 
-function hasStep(verb: RegExp): (operations: readonly JepsenOperation[]) => boolean {
+function hasStep(pattern: RegExp): (operations: readonly JepsenOperation[]) => boolean {
   return (operations) =>
-    operations.some(({ input }) => stepsIn(input.value).some(([own]) => verb.test(keywordOf(own) ?? '')));
+    operations.some(({ input }) => stepsIn(input.value).some(([own]) => pattern.test(keywordOf(own) ?? '')));
 }
 
 /**
@@ -351,8 +351,8 @@ function hasStep(verb: RegExp): (operations: readonly JepsenOperation[]) => bool
 function writesAgain(operations: readonly JepsenOperation[]): boolean {
   const written = new Set<string>();
   return operations.some(({ input, outcome }) =>
-    stepsIn(input.value).some(([verb, key, value]) => {
-      const isDone = keywordOf(verb) === 'w' && outcome.status !== 'fail';
+    stepsIn(input.value).some(([fn, key, value]) => {
+      const isDone = keywordOf(fn) === 'w' && outcome.status !== 'fail';
       if (!isDone || key === undefined || value === undefined) return false;
       return written.size === written.add(asWritten([input.key ?? null, key, value])).size;
     }),
@@ -421,12 +421,13 @@ function isCounted(operations: readonly JepsenOperation[]): boolean {
 
 /** Returns the models that can check a history, default first. Throws HistoryFormatError if there is none. */
 export function modelsOf({ operations }: JepsenHistory): readonly string[] {
-  const verbs = new Set(operations.map(({ input }) => input.kind));
+  const functions = new Set(operations.map(({ input }) => input.kind));
   const own = workloads.find(
-    (each) => [...verbs].every((verb) => each.verbs.includes(verb)) && (each.matches?.(operations) ?? true),
+    (each) =>
+      [...functions].every((fn) => each.functions.includes(fn)) && (each.matches?.(operations) ?? true),
   );
   if (own !== undefined) return own.models;
-  const known = new Set(workloads.flatMap((each) => each.verbs));
+  const known = new Set(workloads.flatMap((each) => each.functions));
   const odd =
     operations.find(({ input }) => !known.has(input.kind)) ?? (operations.at(-1) as JepsenOperation);
   const expected = known.has(odd.input.kind)
@@ -435,7 +436,7 @@ export function modelsOf({ operations }: JepsenHistory): readonly string[] {
   throw new HistoryFormatError(
     Math.floor(odd.callNs),
     expected,
-    [...verbs].map((verb) => `:${verb}`).join(', '),
+    [...functions].map((fn) => `:${fn}`).join(', '),
   );
 }
 
@@ -708,9 +709,9 @@ export function withInitialValues(request: readonly ObjectOperation[]): (readonl
     const steps = stepsGiven(call, call.input.value);
     /** The last value that this transaction read or wrote for each register. */
     const own = new Map<string, unknown>();
-    for (const [verb, name, value = null] of steps) {
+    for (const [fn, name, value = null] of steps) {
       const key = JSON.stringify([call.input.key ?? null, name]);
-      if (!/^:?w/.test(String(verb))) {
+      if (!/^:?w/.test(String(fn))) {
         if (!own.has(key)) beginnings.saw(call, key, value);
       } else if (own.get(key) !== value) beginnings.wrote(call, key, value);
       own.set(key, value);
@@ -771,8 +772,8 @@ const stepKinds = new Map<string | null, TransactionStep['kind']>([
   ['read', 'read'],
 ]);
 
-function stepKindOf(verb: Edn | undefined): TransactionStep['kind'] | undefined {
-  return stepKinds.get(keywordOf(verb));
+function stepKindOf(fn: Edn | undefined): TransactionStep['kind'] | undefined {
+  return stepKinds.get(keywordOf(fn));
 }
 
 /**
@@ -804,8 +805,8 @@ function stepsOf(line: number, value: Edn, group: Edn | undefined): TransactionS
   if (!Array.isArray(value)) return fail(value);
   return (value as readonly Edn[]).map((step): TransactionStep => {
     if (!Array.isArray(step) || step.length < 2 || step.length > 3) return fail(step);
-    const [verb, key, own = null] = step as readonly Edn[];
-    const kind = stepKindOf(verb);
+    const [fn, key, own = null] = step as readonly Edn[];
+    const kind = stepKindOf(fn);
     if (kind === undefined || key === undefined || (kind !== 'read' && own === null)) return fail(step);
     const name = identityOf(group === undefined ? key : [group, key]);
     return kind === 'read' && Array.isArray(own)
@@ -848,8 +849,8 @@ function plainOf(value: Edn, isWithin = false): unknown {
  * Whether an operation with this name (`:f`) inserts one value into a collection. A counter's `add` does not
  * count, because its response may be the new total.
  */
-function puts(verb: string, model: string): boolean {
-  return verb === 'enqueue' || verb === 'push' || (verb === 'add' && model.endsWith('set'));
+function puts(fn: string, model: string): boolean {
+  return fn === 'enqueue' || fn === 'push' || (fn === 'add' && model.endsWith('set'));
 }
 
 /**

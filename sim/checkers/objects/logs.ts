@@ -13,14 +13,14 @@ import { responseOf, listOf } from './collections.ts';
 import { type TallyViolation, checkWithTally, type Tally } from './tallies.ts';
 import { msg } from '../../base/message.ts';
 
-type Step = readonly [verb: string, ...rest: readonly unknown[]];
+type Step = readonly [fn: string, ...rest: readonly unknown[]];
 
 /** Returns the steps of the response, or of the request if there was no response. */
 function stepsOf({ input, outcome }: ObjectOperation): readonly Step[] {
   const value = outcome.status === 'ok' ? outcome.output : input.value;
   if (!Array.isArray(value)) return [];
   const steps = value.filter((each): each is readonly unknown[] => Array.isArray(each));
-  return steps.map(([verb, ...rest]) => [String(verb).replace(/^:/, ''), ...rest]);
+  return steps.map(([fn, ...rest]) => [String(fn).replace(/^:/, ''), ...rest]);
 }
 
 function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
@@ -55,14 +55,14 @@ function messageOf(operation: ObjectOperation, key: unknown, reported: unknown):
 }
 
 function sentBy(operation: ObjectOperation): Message[] {
-  return stepsOf(operation).flatMap(([verb, key, reported]) =>
-    verb === 'send' ? [messageOf(operation, key, reported)] : [],
+  return stepsOf(operation).flatMap(([fn, key, reported]) =>
+    fn === 'send' ? [messageOf(operation, key, reported)] : [],
   );
 }
 
 function polledBy(operation: ObjectOperation): Message[] {
   if (!isOk(operation)) return [];
-  const polls = stepsOf(operation).flatMap(([verb, polled]) => (verb === 'poll' ? entriesOf(polled) : []));
+  const polls = stepsOf(operation).flatMap(([fn, polled]) => (fn === 'poll' ? entriesOf(polled) : []));
   return polls.flatMap(([key, messages]) => listOf(messages).map((each) => messageOf(operation, key, each)));
 }
 
@@ -333,7 +333,7 @@ const longForkTally: Tally = {
       { readonly operation: ObjectOperation; readonly seen: ReadonlySet<string> }[]
     >();
     for (const operation of history) {
-      const reads = isOk(operation) ? stepsOf(operation).filter(([verb]) => verb.startsWith('r')) : [];
+      const reads = isOk(operation) ? stepsOf(operation).filter(([fn]) => fn.startsWith('r')) : [];
       if (reads.length < 2) continue;
       const keys = reads.map(([, key]) => dataText(key));
       const seen = new Set(

@@ -135,8 +135,8 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
 };
 
 /** Whether a transaction step's name is `w` or `write`, with or without a leading colon. */
-function isWrite(verb: unknown): boolean {
-  return typeof verb === 'string' && /^:?w/.test(verb);
+function isWrite(fn: unknown): boolean {
+  return typeof fn === 'string' && /^:?w/.test(fn);
 }
 
 // --- locks

@@ -29,7 +29,7 @@ import type { MachineGroup, World } from '../world/world.ts';
  * The hooks through which a service's instance takes part in fault injection. The generic faults need none of
  * this.
  */
-export interface FaultHooks<Verbs = unknown> {
+export interface FaultHooks<Methods = unknown> {
   /** The first argument that the service's own faults receive. */
   readonly faultContext?: unknown;
   /**
@@ -60,7 +60,7 @@ export interface FaultHooks<Verbs = unknown> {
    */
   vetoes?(action: AnyAction): boolean;
   /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
-  verbs?(nemesis: Nemesis): Verbs;
+  nemesisMethods?(nemesis: Nemesis): Methods;
 }
 
 interface RegisteredGroup extends MachineGroup {
@@ -123,18 +123,20 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     }
   }
 
-  /** Creates a nemesis with the verbs of all services. Its `members` are this group's. */
+  /** Creates a nemesis with the nemesis methods of all services. Its `members` are this group's. */
   createNemesis(groupName: string, streamLabel: string): Nemesis {
     const group = this.groups.get(groupName);
     if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
     const nemesis = new Nemesis(this, group, this.world.random.fork(streamLabel));
     const builtIn = new Set(Object.keys(nemesis));
     for (const { name, hooks } of this.services) {
-      for (const [verb, method] of Object.entries(hooks.verbs?.(nemesis) ?? {})) {
-        if (verb in Nemesis.prototype || builtIn.has(verb))
-          throw new UsageError(`machines.${name}: the nemesis already has \`${verb}\`: rename that verb.`);
-        // Two groups of one service have the same verbs, and those of the nemesis' own group win.
-        if (name === groupName || !(verb in nemesis)) Object.assign(nemesis, { [verb]: method });
+      for (const [methodName, method] of Object.entries(hooks.nemesisMethods?.(nemesis) ?? {})) {
+        if (methodName in Nemesis.prototype || builtIn.has(methodName))
+          throw new UsageError(
+            `machines.${name}: the nemesis already has \`${methodName}\`: rename that method.`,
+          );
+        // Two groups of one service have the same methods, and those of the nemesis' own group win.
+        if (name === groupName || !(methodName in nemesis)) Object.assign(nemesis, { [methodName]: method });
       }
     }
     return nemesis;
@@ -237,8 +239,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const context = owner === undefined ? this : owner.hooks.faultContext;
     if (this.services.some(({ hooks }) => hooks.vetoes?.(action) === true)) return false;
     if (rules.permits?.(context, action) === false) return false;
-    const harm = rules.harms?.(context, action) ?? null;
-    if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;
+    const damage = rules.replicaDamage?.(context, action) ?? null;
+    if (damage !== null && this.diskPolicy(damage.members[0] ?? 0).damage?.(damage) === false) return false;
     const { world } = this;
     const { current: boundary } = world.boundaries;
     const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };

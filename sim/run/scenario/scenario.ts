@@ -29,9 +29,9 @@ export type ClientOf<Of> = [OwnClientOf<Of>] extends [never] ? Client : OwnClien
 /** The nemesis with the methods that these services add. */
 export type NemesisOf<Of extends Machines> = {
   [Name in keyof Of]: (
-    verbs: Of[Name] extends Service<unknown, unknown, infer Verbs> ? Verbs : unknown,
+    methods: Of[Name] extends Service<unknown, unknown, infer Methods> ? Methods : unknown,
   ) => void;
-}[keyof Of] extends (verbs: infer All) => void
+}[keyof Of] extends (methods: infer All) => void
   ? Nemesis & All
   : Nemesis;
 
@@ -160,7 +160,7 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
    * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true
    * for a user's scenario. Built-in scenarios have coverage goals instead.
    */
-  readonly mustEarnPass?: boolean;
+  readonly rejectsVacuousPass?: boolean;
 }
 
 /** A liveness property with its own deadline. */

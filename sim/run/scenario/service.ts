@@ -22,7 +22,7 @@ import type { StructuredMessage } from '../../base/message.ts';
 
 /**
  * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the
- * type of its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
+ * type of its own workload clients, and `Methods` are the methods that it adds to the nemesis.
  *
  * @example
  * import type { Runtime, Service } from 'detcd/extend';
@@ -34,7 +34,7 @@ import type { StructuredMessage } from '../../base/message.ts';
  *   create: ({ spawn }) => ({ state: spawn(idle) }),
  * };
  */
-export interface Service<State = unknown, Client = never, Verbs = unknown> {
+export interface Service<State = unknown, Client = never, Methods = unknown> {
   /** The type of the service, such as `etcd`. */
   readonly kind: string;
   /** The number of machines that boot. They are called `NAME-1`, `NAME-2`, ..., or `NAME` if there is one. */
@@ -71,7 +71,7 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
   /** The services that it combines, if `processes` or `versions` created it. */
   readonly parts?: Readonly<Record<string, AnyService>>;
   /** Creates the machines of one run, usually with `context.spawn`. */
-  create(context: ServiceContext): ServiceInstance<State, Client, Verbs>;
+  create(context: ServiceContext): ServiceInstance<State, Client, Methods>;
 }
 
 /** A service of any type. */
@@ -185,7 +185,11 @@ export interface ServiceStep {
 }
 
 /** A service in one run. */
-export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
+export interface ServiceInstance<
+  State = unknown,
+  Client = never,
+  Methods = unknown,
+> extends FaultHooks<Methods> {
   /** The state that properties and checks read as `services.NAME`. */
   readonly state?: State;
   /**
@@ -211,7 +215,7 @@ export interface ServiceInstance<State = unknown, Client = never, Verbs = unknow
    * Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a
    * replay.
    */
-  startFaults?(createNemesis: (stream: string) => Nemesis & Verbs): void;
+  startFaults?(createNemesis: (stream: string) => Nemesis & Methods): void;
   /** Recovery phase: runs while the last faults are still active. It may call `world.run`. */
   beforeHealing?(workloadContinues: boolean): void;
   /** Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. */
@@ -268,7 +272,7 @@ export const instanceSchema: z.ZodType = z
     groupView: z.object({}),
     diskPolicy: z.object({}),
     boundaryKinds: z.array(z.string()),
-    verbs: syncFunction,
+    nemesisMethods: syncFunction,
     isReady: syncFunction,
     setup: syncFunction,
     startFaults: syncFunction,

@@ -1,4 +1,4 @@
-/** Counts the faults of a run by family, for the summary of a passing test and for earned_pass.ts. */
+/** Counts the faults of a run by family, for the summary of a passing test and for vacuity.ts. */
 import type { FaultFamily } from '../../faults/default_nemesis.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { isAnnotation, type ScheduledFault } from '../../faults/schedule.ts';

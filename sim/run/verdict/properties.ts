@@ -117,7 +117,7 @@ export function reportDeclared({ properties, violations }: World): CheckReport {
 
 /** Checks the workload's history against the scenario's model. */
 export function checkModel(
-  { model, consistency, workload, mustEarnPass }: CompleteScenario,
+  { model, consistency, workload, rejectsVacuousPass }: CompleteScenario,
   history: () => readonly Operation<unknown, unknown>[],
 ): CheckReport {
   if (model === undefined) return { checks: [], violations: [] };
@@ -131,8 +131,8 @@ export function checkModel(
     workload !== undefined
       ? msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing')
       : msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
-  // Another seed may have a successful operation, so earned_pass.ts decides over all of them.
-  const status = workload !== undefined && mustEarnPass === true ? 'not exercised' : 'unknown';
+  // Another seed may have a successful operation, so vacuity.ts decides over all of them.
+  const status = workload !== undefined && rejectsVacuousPass === true ? 'not exercised' : 'unknown';
   return { checks: report.checks.map((check) => ({ ...check, status, detail })), violations: [] };
 }
 

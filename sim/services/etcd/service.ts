@@ -22,7 +22,7 @@ import { awaitConvergence } from './builtin/convergence.ts';
 import { createInstance, type EtcdInstance, type EtcdState } from './cluster/instance.ts';
 import { checkKnobs, drawKnobs, knobsSchema } from './state/knobs.ts';
 import { explainNoProgress, LivenessChecker } from './builtin/liveness.ts';
-import type { EtcdVerbs } from './cluster/nemesis.ts';
+import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
 import type { MemberSettings, WorkloadClient } from './workload/scenario.ts';
 import type { ImportedDirectory, WorldOptions } from './state/world.ts';
 
@@ -67,7 +67,7 @@ export interface EtcdOptions extends MemberSettings {
 }
 
 /** An etcd cluster in a scenario. */
-export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerbs> {
+export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdNemesisMethods> {
   /** The options that were passed to `etcd`. */
   readonly options: EtcdOptions;
   /** @internal */
@@ -78,7 +78,7 @@ export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerb
 export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
 
 /** The nemesis of a scenario that has etcd. */
-export type EtcdNemesis = Nemesis & EtcdVerbs;
+export type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 
 const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a non-negative number');
 const limit = z.custom(

@@ -105,7 +105,7 @@ export interface StubFaultOptions {
 }
 
 /** The methods that a stub adds to the nemesis. */
-export interface HttpStubVerbs {
+export interface HttpStubNemesisMethods {
   /** Injects a fault into a stub's next requests, whether or not the stub's `faults` list it. */
   stubFault(stub: MachineRef, fault: StubFault, options?: StubFaultOptions): void;
 }
@@ -155,7 +155,7 @@ const verbSchema = z.strictObject({
  */
 export function httpStub<State = undefined>(
   options: HttpStubOptions<State> = {},
-): Service<HttpStubState<State>, never, HttpStubVerbs> {
+): Service<HttpStubState<State>, never, HttpStubNemesisMethods> {
   const { faults = [], ports = [80, 443] } = checkInput(optionsSchema, options, 'httpStub()');
   return {
     kind: 'httpStub',
@@ -180,14 +180,14 @@ export function httpStub<State = undefined>(
         appendOnly: ['requests'],
         exempt: true,
         faultContext: stub.armed,
-        verbs: stubVerbs,
+        nemesisMethods: stubNemesisMethods,
         beforeHealing: () => stub.releaseSlowResponses(),
       };
     },
   };
 }
 
-function stubVerbs(nemesis: Nemesis): HttpStubVerbs {
+function stubNemesisMethods(nemesis: Nemesis): HttpStubNemesisMethods {
   return {
     stubFault(stub, fault, options = {}) {
       checkInput(verbSchema, { fault, options }, 'stubFault');

@@ -9,7 +9,7 @@ import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Cluster } from './cluster.ts';
 
 /** The methods that `postgres` adds to the nemesis. */
-export interface PostgresVerbs {
+export interface PostgresNemesisMethods {
   /**
    * Fails over to a replica. The primary is killed, and commits that the replica has not received are lost.
    * It has no effect unless the machine is a replica that accepts connections.
@@ -58,7 +58,7 @@ export function replicationFaults(failover: boolean): CustomFault[] {
 }
 
 /** Returns the nemesis' methods for these faults. */
-export function replicationVerbs(nemesis: Nemesis): PostgresVerbs {
+export function replicationNemesisMethods(nemesis: Nemesis): PostgresNemesisMethods {
   return {
     promote(machine) {
       const action = { kind: 'promote', machine };

@@ -12,7 +12,12 @@ import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { findProgram } from '../../runtimes/node/node.ts';
 import { Cluster } from './cluster.ts';
-import { lagMsMax, type PostgresVerbs, replicationFaults, replicationVerbs } from './faults.ts';
+import {
+  lagMsMax,
+  type PostgresNemesisMethods,
+  replicationFaults,
+  replicationNemesisMethods,
+} from './faults.ts';
 import { type PostgresState, Queries } from './queries.ts';
 import { type PostgresSettings, replicationSettings, reservedSettings } from './server.ts';
 import { prepareImage, type SetupStep } from './setup.ts';
@@ -83,7 +88,9 @@ const optionsSchema = z
  *   check: ({ services }) => none(services.db.query('select * from accounts where balance < 0')),
  * });
  */
-export function postgres(options: PostgresOptions = {}): Service<PostgresState, never, PostgresVerbs> {
+export function postgres(
+  options: PostgresOptions = {},
+): Service<PostgresState, never, PostgresNemesisMethods> {
   checkOptions(options);
   const { setup = [], user = 'postgres', password, database = 'postgres' } = options;
   const { replicas = 0, lagMs = 0, failover = false } = options;
@@ -115,7 +122,7 @@ export function postgres(options: PostgresOptions = {}): Service<PostgresState, 
           },
           query: (...args) => queries.query(...args) as never,
         },
-        ...(replicas > 0 && { faultContext: cluster, verbs: replicationVerbs }),
+        ...(replicas > 0 && { faultContext: cluster, nemesisMethods: replicationNemesisMethods }),
         isReady: () => cluster.isReady,
         finalReads: () => cluster.checkRecovery(),
         dispose() {

@@ -1,8 +1,8 @@
 /**
- * The disk fault model: what can go wrong, when, and what harm it does to a member's copy of the log. The
- * `Harm` type below defines the words in the harm column. The platter is a disk's durable contents.
+ * The disk fault model: what can go wrong, when, and how it makes a member's copy of the log fail. The
+ * `FailureMode` type below defines the words in the mode column. The platter is a disk's durable contents.
  *
- *     fault                 affects                          harm      remark
+ *     fault                 affects                          mode      remark
  *     slow, low bandwidth   every sync                       delays
  *     slow read             a program's asynchronous reads   delays
  *     open file limit       a program's `open`               none      etcd members have no descriptors
@@ -164,14 +164,14 @@ export type DiskFaultKind =
  * - `corrupts`: the member cannot detect the fault. It serves a wrong state to clients, which no quorum can
  *   prevent.
  */
-type Harm = 'delays' | 'stops' | 'forgets' | 'corrupts';
+type FailureMode = 'delays' | 'stops' | 'forgets' | 'corrupts';
 
 /**
  * The effect of each kind of fault on a member's copy of the log. Misdirected writes, stale reads and wipes
  * count as `forgets` because the member cannot detect them. A wrong sector at the end of the log looks like a
  * write that a power loss interrupted, and a wiped disk looks like a new one.
  */
-export const harmOf: Readonly<Record<DiskFaultKind, Harm>> = {
+export const failureModeOf: Readonly<Record<DiskFaultKind, FailureMode>> = {
   slow: 'delays',
   syncError: 'stops',
   readError: 'stops',
@@ -204,8 +204,8 @@ export type DamageKind =
    */
   | 'hiddenLoss';
 
-export const harmOfDamage: Readonly<Record<DamageKind, Harm>> = {
-  ...harmOf,
+export const failureModeOfDamage: Readonly<Record<DamageKind, FailureMode>> = {
+  ...failureModeOf,
   stateRot: 'corrupts',
   emptied: 'stops',
   hiddenLoss: 'forgets',
@@ -217,12 +217,12 @@ export type AtlasMode =
   /** Allow any fault. `availabilityLost` and `safetyLost` record which guarantees no longer apply. */
   | 'unrestricted';
 
-const severity: Readonly<Record<Harm, number>> = { delays: 0, stops: 1, forgets: 2, corrupts: 3 };
+const severity: Readonly<Record<FailureMode, number>> = { delays: 0, stops: 1, forgets: 2, corrupts: 3 };
 
 /** The damage to one member's copy of the log. */
 interface Damage {
   readonly member: number;
-  readonly harm: Exclude<Harm, 'delays'>;
+  readonly failureMode: Exclude<FailureMode, 'delays'>;
 }
 
 /**
@@ -246,7 +246,7 @@ export class Atlas {
   safetyLost = false;
   /** The numbers of the voting members, in ascending order. */
   private voters: readonly number[] = [];
-  private readonly harms = new Map<number, Damage['harm']>();
+  private readonly failureModes = new Map<number, Damage['failureMode']>();
   private readonly history = new Map<number, DamageKind[]>();
 
   constructor(voters: readonly number[], mode: AtlasMode) {
@@ -271,10 +271,12 @@ export class Atlas {
   /** Whether these faults may be injected on these members (two for a swap). */
   allows(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
     if (this.mode === 'unrestricted') return true;
-    const harms = this.harmsWith(kinds, members);
-    // A fault that adds no new harm is allowed even if the limits are already exceeded.
-    const same = [...harms].every(([member, harm]) => this.harms.get(member) === harm);
-    return same || (this.isAvailable(harms) && this.isSafe(harms));
+    const failureModes = this.failureModesWith(kinds, members);
+    // A fault that changes no failure mode is allowed even if the limits are already exceeded.
+    const same = [...failureModes].every(
+      ([member, failureMode]) => this.failureModes.get(member) === failureMode,
+    );
+    return same || (this.isAvailable(failureModes) && this.isSafe(failureModes));
   }
 
   /**
@@ -283,10 +285,13 @@ export class Atlas {
    */
   damage(kinds: DamageKind | readonly DamageKind[], members: readonly number[]): boolean {
     if (!this.allows(kinds, members)) return false;
-    for (const [member, harm] of this.harmsWith(kinds, members)) this.harms.set(member, harm);
+    for (const [member, failureMode] of this.failureModesWith(kinds, members))
+      this.failureModes.set(member, failureMode);
     for (const member of members) {
       const known = this.history.get(member) ?? [];
-      const added = listOf(kinds).filter((kind) => harmOfDamage[kind] !== 'delays' && !known.includes(kind));
+      const added = listOf(kinds).filter(
+        (kind) => failureModeOfDamage[kind] !== 'delays' && !known.includes(kind),
+      );
       if (added.length > 0) this.history.set(member, [...known, ...added]);
     }
     this.updateLostGuarantees();
@@ -298,16 +303,18 @@ export class Atlas {
    * disk, or has been removed and has rejoined under a new id.
    */
   repaired(member: number): void {
-    this.harms.delete(member);
+    this.failureModes.delete(member);
   }
 
   /** Returns the damaged copies, sorted by member. */
   damaged(): readonly Damage[] {
-    return [...this.harms].map(([member, harm]) => ({ member, harm })).sort((a, b) => a.member - b.member);
+    return [...this.failureModes]
+      .map(([member, failureMode]) => ({ member, failureMode }))
+      .sort((a, b) => a.member - b.member);
   }
 
-  harmAt(member: number): Damage['harm'] | null {
-    return this.harms.get(member) ?? null;
+  failureModeAt(member: number): Damage['failureMode'] | null {
+    return this.failureModes.get(member) ?? null;
   }
 
   /** Returns every kind of damage that the member has ever had, in order of first occurrence. */
@@ -315,35 +322,36 @@ export class Atlas {
     return this.history.get(member) ?? [];
   }
 
-  private harmsWith(
+  private failureModesWith(
     kinds: DamageKind | readonly DamageKind[],
     members: readonly number[],
-  ): Map<number, Damage['harm']> {
-    const harms = new Map(this.harms);
+  ): Map<number, Damage['failureMode']> {
+    const failureModes = new Map(this.failureModes);
     for (const kind of listOf(kinds)) {
-      const harm = harmOfDamage[kind];
-      if (harm === 'delays') continue;
-      // Keep each member's worst harm. A member that has lost entries and is also stopped may restart, and
+      const failureMode = failureModeOfDamage[kind];
+      if (failureMode === 'delays') continue;
+      // Keep each member's worst failure mode. A member that has lost entries and is also stopped may restart, and
       // the entries are then still missing.
       for (const member of members) {
-        if (severity[harm] > severity[harms.get(member) ?? 'delays']) harms.set(member, harm);
+        if (severity[failureMode] > severity[failureModes.get(member) ?? 'delays'])
+          failureModes.set(member, failureMode);
       }
     }
-    return harms;
+    return failureModes;
   }
 
   private updateLostGuarantees(): void {
-    if (!this.isAvailable(this.harms)) this.availabilityLost = true;
-    if (!this.isSafe(this.harms)) this.safetyLost = true;
+    if (!this.isAvailable(this.failureModes)) this.availabilityLost = true;
+    if (!this.isSafe(this.failureModes)) this.safetyLost = true;
   }
 
-  private isAvailable(harms: ReadonlyMap<number, Harm>): boolean {
-    return this.voters.filter((voter) => !harms.has(voter)).length >= this.quorum;
+  private isAvailable(failureModes: ReadonlyMap<number, FailureMode>): boolean {
+    return this.voters.filter((voter) => !failureModes.has(voter)).length >= this.quorum;
   }
 
-  private isSafe(harms: ReadonlyMap<number, Harm>): boolean {
-    if (this.count(harms, 'corrupts') > 0) return false;
-    const forgetful = this.count(harms, 'forgets');
+  private isSafe(failureModes: ReadonlyMap<number, FailureMode>): boolean {
+    if (this.count(failureModes, 'corrupts') > 0) return false;
+    const forgetful = this.count(failureModes, 'forgets');
     return forgetful === 0 || forgetful < 2 * this.quorum - this.voters.length;
   }
 
@@ -351,8 +359,8 @@ export class Atlas {
     return Math.floor(this.voters.length / 2) + 1;
   }
 
-  private count(harms: ReadonlyMap<number, Harm>, harm: Harm): number {
-    return this.voters.filter((voter) => harms.get(voter) === harm).length;
+  private count(failureModes: ReadonlyMap<number, FailureMode>, failureMode: FailureMode): number {
+    return this.voters.filter((voter) => failureModes.get(voter) === failureMode).length;
   }
 }
 

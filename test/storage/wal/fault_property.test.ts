@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { DiskError } from '../../../core/ports.ts';
 import { WalError } from '../../../core/storage/wal/record.ts';
 import { walExists } from '../../../core/storage/wal/wal.ts';
-import { type CrashMode, type DiskFaultKind, harmOf } from '../../../sim/world/disk/faults.ts';
+import { type CrashMode, type DiskFaultKind, failureModeOf } from '../../../sim/world/disk/faults.ts';
 import { runs } from '../../runs.ts';
 import { contentText, type SavePlan, savePlan } from './history.ts';
 import { RecordedLog } from './recorded_log.ts';
@@ -38,8 +38,10 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('calm' as const) }) },
 );
 
-const kindsOf = (...harms: readonly string[]) =>
-  (Object.keys(harmOf) as DiskFaultKind[]).filter((kind) => kind !== 'swap' && harms.includes(harmOf[kind]));
+const kindsOf = (...modes: readonly string[]) =>
+  (Object.keys(failureModeOf) as DiskFaultKind[]).filter(
+    (kind) => kind !== 'swap' && modes.includes(failureModeOf[kind]),
+  );
 
 /** Drives a WAL like a member would: it stops at the first error and restarts after a power cycle. */
 class Run {
@@ -56,7 +58,7 @@ class Run {
     this.log = new RecordedLog(seed, segmentBytes);
     this.bench = this.log.bench;
     this.kinds = kinds;
-    this.mayForget = kinds.some((kind) => harmOf[kind] === 'forgets');
+    this.mayForget = kinds.some((kind) => failureModeOf[kind] === 'forgets');
     this.bench.settle();
   }
 

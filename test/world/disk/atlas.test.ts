@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Atlas, type DamageKind, harmOfDamage } from '../../../sim/world/disk/faults.ts';
+import { Atlas, type DamageKind, failureModeOfDamage } from '../../../sim/world/disk/faults.ts';
 
 const voters = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
@@ -23,13 +23,13 @@ describe('the fault atlas', () => {
     expect([1, 2, 3, 4, 5, 6, 7].map((count) => allowed(count, 'wipe'))).toEqual([0, 0, 0, 1, 0, 1, 0]);
   });
 
-  it('counts members, not faults, each with its worst harm', () => {
+  it('counts members, not faults, each with its worst failure mode', () => {
     const atlas = new Atlas(voters(6), 'recoverable');
     expect(atlas.damage('bitRot', [2])).toBe(true);
     expect(atlas.damage('readError', [2])).toBe(true);
     expect(atlas.damage('lyingSync', [2])).toBe(true);
     expect(atlas.damage('bitRot', [2])).toBe(true);
-    expect(atlas.damaged()).toEqual([{ member: 2, harm: 'forgets' }]);
+    expect(atlas.damaged()).toEqual([{ member: 2, failureMode: 'forgets' }]);
     expect(atlas.allows('staleRead', [3])).toBe(false);
     expect(atlas.damage('stall', [3])).toBe(true);
     expect(atlas.damage('stall', [1])).toBe(false);
@@ -73,22 +73,22 @@ describe('the fault atlas', () => {
   });
 
   it('never allows the loss of an acknowledged entry, for all quorums of small clusters', () => {
-    const kinds = Object.keys(harmOfDamage) as DamageKind[];
+    const kinds = Object.keys(failureModeOfDamage) as DamageKind[];
     const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fault, { maxLength: 12 }), (count, faults) => {
         const atlas = new Atlas(voters(count), 'recoverable');
         for (const [kind, member] of faults) if (member <= count) atlas.damage(kind, [member]);
-        const harm = new Map(atlas.damaged().map((each) => [each.member, each.harm]));
+        const modes = new Map(atlas.damaged().map((each) => [each.member, each.failureMode]));
         const quorum = Math.floor(count / 2) + 1;
         const subsets = Array.from({ length: 2 ** count }, (_, bits) =>
           voters(count).filter((member) => (bits >> (member - 1)) & 1),
         ).filter((members) => members.length === quorum);
-        const up = (member: number) => harm.get(member) !== 'stops';
+        const up = (member: number) => modes.get(member) !== 'stops';
         expect(subsets.some((members) => members.every(up))).toBe(true);
         // For any acknowledging quorum and any voting quorum, some voter still has the entry.
         for (const acked of subsets) {
-          const holders = acked.filter((member) => !harm.has(member));
+          const holders = acked.filter((member) => !modes.has(member));
           for (const voting of subsets.filter((members) => members.every(up))) {
             expect(holders.some((member) => voting.includes(member))).toBe(true);
           }

@@ -10,7 +10,7 @@ import { registersOf } from '../clients/call_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
 import { explainViolation } from '../explain/explanation.ts';
 import { checkClusterHistory } from './history_checks.ts';
-import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
+import { type EtcdNemesisMethods, faultHooksOf } from './nemesis.ts';
 import { Recovery, type RecoveryChecks, waitForPendingCalls } from './recovery.ts';
 import { reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
@@ -34,7 +34,7 @@ export interface EtcdState {
 }
 
 /** An etcd cluster in one run. */
-export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
+export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdNemesisMethods>;
 
 /** The interface for inspecting a cluster, which each implementation of etcd provides. */
 export interface ClusterInspector extends RecoveryChecks {

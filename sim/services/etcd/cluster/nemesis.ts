@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { type BugId, isBugId } from '../../../../core/bugs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { type Script, until } from '../../../world/script.ts';
-import { verbsOf } from '../../../faults/fault.ts';
+import { nemesisMethodsOf } from '../../../faults/fault.ts';
 import { checkArguments, type MachineList, type MachineRef } from '../../../faults/fields.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
 import type { ClusterRequest } from '../faults/context.ts';
@@ -16,7 +16,7 @@ import { memberBoundaryKinds } from '../state/world.ts';
 /**
  * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
  */
-export interface EtcdVerbs extends EtcdFaultMethods {
+export interface EtcdNemesisMethods extends EtcdFaultMethods {
   /** Returns a member's commit index. Returns 0 if the member is down, or if `member` is 0 (no member). */
   commitIndex(member: MachineRef): number;
   /** Returns the injected bugs that the member will have from its next start on. */
@@ -48,39 +48,39 @@ export interface EtcdVerbs extends EtcdFaultMethods {
 /** How long `admin` waits for the response. */
 const adminTimeoutMs = 8000;
 
-const faultVerbs = verbsOf(etcdFaults) satisfies EtcdFaultMethods;
+const faultMethods = nemesisMethodsOf(etcdFaults) satisfies EtcdFaultMethods;
 const aSite = z.enum(failpointSites);
 const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
 
 /** Connects a cluster to the fault injector. */
-export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdVerbs> {
+export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdNemesisMethods> {
   return {
     faultContext: cluster.faultContext,
     diskPolicy: cluster.copies,
     groupView: cluster,
     hasTypedMessages: true,
     boundaryKinds: memberBoundaryKinds,
-    verbs: (nemesis) => createVerbs(cluster, nemesis),
+    nemesisMethods: (nemesis) => createNemesisMethods(cluster, nemesis),
   };
 }
 
-function createVerbs(cluster: BaseCluster, nemesis: Nemesis): EtcdVerbs {
+function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemesisMethods {
   const { random } = nemesis;
   const processOf = (member: MachineRef) =>
     machineAt(cluster.world, cluster.processes, nemesis.machine(member));
-  const verbs: EtcdVerbs = {
-    ...faultVerbs,
+  const methods: EtcdNemesisMethods = {
+    ...faultMethods,
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
     failpoint(member, site, skip, mode) {
       checkArguments('failpoint', { site }, { site: aSite });
-      return faultVerbs.failpoint.call(nemesis, member, site, skip, mode);
+      return faultMethods.failpoint.call(nemesis, member, site, skip, mode);
     },
     commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
     bugsOf: (member) => processOf(member).plannedBugs,
     version(member, bugs) {
       checkArguments('version', { bugs }, { bugs: bugList });
-      const before = verbs.bugsOf(member);
+      const before = methods.bugsOf(member);
       for (const bug of before)
         if (!bugs.includes(bug)) nemesis.inject({ kind: 'switchBug', member, bug, on: false });
       for (const bug of bugs)
@@ -105,17 +105,17 @@ function createVerbs(cluster: BaseCluster, nemesis: Nemesis): EtcdVerbs {
     *admin(request, member, via = random.pick(cluster.members)) {
       const { admin } = cluster.world;
       const call = admin.next;
-      if (!verbs.sendAdmin(request, member, via)) return 'no response';
+      if (!methods.sendAdmin(request, member, via)) return 'no response';
       yield* until(() => admin.resultOf(call) !== null, adminTimeoutMs);
       return admin.resultOf(call) ?? 'no response';
     },
     sendAdmin: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
     *addMember(member, how = 'addMember') {
       checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
-      const result = yield* verbs.admin(how, member);
+      const result = yield* methods.admin(how, member);
       if (result === 'ok' || cluster.members.includes(nemesis.machine(member))) nemesis.restart(member);
       return result;
     },
   };
-  return verbs;
+  return methods;
 }

@@ -311,7 +311,9 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
   const { atlas } = cluster.copies;
-  const whole = voters.filter((voter) => atlas.harmAt(voter) === null && !cluster.copies.isWiped(voter));
+  const whole = voters.filter(
+    (voter) => atlas.failureModeAt(voter) === null && !cluster.copies.isWiped(voter),
+  );
   if (atlas.exceeded || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);

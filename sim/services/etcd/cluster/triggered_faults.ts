@@ -17,10 +17,10 @@ import { usualDisk } from '../../../faults/nemesis.ts';
 import { type CrashMode, defaultDiskLatency } from '../../../world/disk/faults.ts';
 import type { Script } from '../../../world/script.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
-import type { EtcdVerbs } from './nemesis.ts';
+import type { EtcdNemesisMethods } from './nemesis.ts';
 import type { Trigger } from '../state/world.ts';
 
-type EtcdNemesis = Nemesis & EtcdVerbs;
+type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 
 /** A script that injects a fault on a member and then heals it. */
 type FaultScript = (nemesis: EtcdNemesis, member: number) => Script;

@@ -62,7 +62,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     action.takeEveryMs === 0 || action.takeEveryMs === neverMs ? [] : [{ ...action, takeEveryMs: neverMs }],
   line: ({ client: number, takeEveryMs }) =>
     `slowClient(${number}, ${takeEveryMs === 0 ? 'false' : `{ takeEveryMs: ${takeEveryMs} }`})`,
-  verbs: {
+  nemesisMethods: {
     slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
       checkInput(slowness, slow, 'slowClient');
       const takeEveryMs = slow === false ? 0 : slow === true ? neverMs : slow.takeEveryMs;
@@ -285,7 +285,7 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
     ),
   shrink: (action) => simplerCalls(action.request).map((request) => ({ ...action, request })),
   line: (action, literal) => `call(${action.client}, ${literal(action.request)})`,
-  verbs: {
+  nemesisMethods: {
     call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
       return this.inject({ kind: 'call', client, request });
     },
@@ -336,7 +336,7 @@ const hostile = etcdFault('hostile', {
   },
   line: ({ client, first, count, asAdmin }, literal) =>
     `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
-  verbs: {
+  nemesisMethods: {
     sendHostile(
       this: VerbHost,
       client: MachineRef,
@@ -393,7 +393,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
         ),
   repairs: (action) => !action.deaf,
   line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
-  verbs: {
+  nemesisMethods: {
     deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
       this.inject({ kind: 'deafClient', client, deaf });
     },
@@ -413,7 +413,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
     );
   },
   line: (action) => `vanish(${action.client})`,
-  verbs: {
+  nemesisMethods: {
     vanish(this: VerbHost, client: MachineRef): boolean {
       return this.inject({ kind: 'vanish', client });
     },
@@ -435,7 +435,7 @@ const comeBack = etcdFault('comeBack', { client: aClient })({
     ),
   repairs: () => true,
   line: (action) => `comeBack(${action.client})`,
-  verbs: {
+  nemesisMethods: {
     comeBack(this: VerbHost, client: MachineRef): void {
       this.inject({ kind: 'comeBack', client });
     },

@@ -54,7 +54,7 @@ const failpoint = etcdFault('failpoint', {
   shrink: (action) => (action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
   line: ({ member, site, skip, mode }, literal) =>
     `failpoint(${member}, ${literal(site)}, ${skip}${mode === undefined ? '' : `, ${literal(mode)}`})`,
-  verbs: {
+  nemesisMethods: {
     failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0, mode?: CrashMode): boolean {
       return this.inject({ kind: 'failpoint', member, site, skip, ...(mode && { mode }) });
     },
@@ -150,7 +150,7 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
     ),
   shrink: (action) => (action.count > 1 ? [{ ...action, count: Math.floor(action.count / 2) }] : []),
   line: ({ member, count }) => `flood(${member}, ${count})`,
-  verbs: {
+  nemesisMethods: {
     flood(this: VerbHost, member: MachineRef, count: number): boolean {
       return this.inject({ kind: 'flood', member, count });
     },
@@ -208,7 +208,7 @@ const atlas = etcdFault('atlas', { mode: z.enum(['recoverable', 'unrestricted'])
           msg('fault/recoverable-short', 'recoverable'),
         ),
   line: (action) => (action.mode === 'unrestricted' ? 'unrestricted()' : null),
-  verbs: {
+  nemesisMethods: {
     unrestricted(this: VerbHost): void {
       this.inject({ kind: 'atlas', mode: 'unrestricted' });
     },

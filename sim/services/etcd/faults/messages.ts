@@ -54,7 +54,7 @@ const repeat = etcdFault('repeat', {
   shrink: (action) => [...fewerEnds(action), ...(action.last === 1 ? [] : [{ ...action, last: 1 }])],
   line: (action, literal) =>
     `repeat(${literal(action.from)}, ${literal(action.to)}, ${literal(action.type)}, ${action.last})`,
-  verbs: {
+  nemesisMethods: {
     repeat(this: VerbHost, from: MachineList, to: MachineList, type: MessageTypeName, last = 1): void {
       this.inject({ kind: 'repeat', from, to, type, last });
     },
@@ -118,7 +118,7 @@ const forge = etcdFault('forge', {
   ],
   line: ({ from, to, type, last, reaches, percent: share }, literal) =>
     `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
-  verbs: {
+  nemesisMethods: {
     forge(
       this: VerbHost,
       from: MachineRef,

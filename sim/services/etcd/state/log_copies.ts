@@ -21,7 +21,7 @@ const transientFaults: readonly DamageKind[] = ['syncError', 'readError', 'full'
 const maybeTransientFaults: readonly DamageKind[] = [...transientFaults, 'writeError'];
 
 /** The period from the first disk fault on a member until its copy of the log is intact again. */
-interface DamageEpisode {
+interface DamagePeriod {
   /** How many faults had taken effect on the disk (`faultsHit`) before this period began. */
   readonly hitsBefore: number;
   /**
@@ -64,7 +64,7 @@ export class LogCopies implements DiskPolicy {
    * differ after a disk swap.
    */
   private readonly owners: number[];
-  private readonly episodes = new Map<number, DamageEpisode>();
+  private readonly damagePeriods = new Map<number, DamagePeriod>();
   /** By member: the incarnation whose start is waiting for a stalled disk. */
   private readonly waitingStarts = new Map<number, number>();
 
@@ -105,8 +105,8 @@ export class LogCopies implements DiskPolicy {
     this.noticeRepairs();
     if (!this.atlas.damage(kinds, members)) return false;
     for (const member of members) {
-      if (this.atlas.harmAt(member) === null || this.episodes.has(member)) continue;
-      this.episodes.set(member, { hitsBefore: this.process(member).disk.faultsHit, end: null });
+      if (this.atlas.failureModeAt(member) === null || this.damagePeriods.has(member)) continue;
+      this.damagePeriods.set(member, { hitsBefore: this.process(member).disk.faultsHit, end: null });
     }
     if (this.atlas.safetyLost && this.safetyLostNs < 0) this.safetyLostNs = this.world.scheduler.nowNs;
     return true;
@@ -121,25 +121,25 @@ export class LogCopies implements DiskPolicy {
    * Called after the faults on a member's disk have changed. Records whether, and when, its last fault ended.
    */
   changed(member: number): void {
-    const episode = this.episodes.get(member);
-    if (episode === undefined) return;
+    const period = this.damagePeriods.get(member);
+    if (period === undefined) return;
     const { disk, incarnation } = this.process(member);
     const off = isFaultless(disk.faults) && !disk.stalled && this.hasOwnDisk(member);
     const commitIndex = Math.max(...this.processes.map((process) => process.member?.commitIndex ?? 0));
-    episode.end = off ? { incarnation, commitIndex } : null;
+    period.end = off ? { incarnation, commitIndex } : null;
   }
 
   /** Marks recovered members as repaired in the atlas, which allows new damage. */
   private noticeRepairs(): void {
-    for (const { member, harm } of this.atlas.damaged()) {
-      const episode = this.episodes.get(member);
-      if (harm !== 'stops' || episode === undefined || !this.isIntact(member, episode)) continue;
-      this.episodes.delete(member);
+    for (const { member, failureMode } of this.atlas.damaged()) {
+      const period = this.damagePeriods.get(member);
+      if (failureMode !== 'stops' || period === undefined || !this.isIntact(member, period)) continue;
+      this.damagePeriods.delete(member);
       this.atlas.repaired(member);
     }
   }
 
-  private isIntact(member: number, { hitsBefore, end }: DamageEpisode): boolean {
+  private isIntact(member: number, { hitsBefore, end }: DamagePeriod): boolean {
     const { member: running, disk, incarnation } = this.process(member);
     if (end === null || running === null || !running.ready) return false;
     if (!this.atlas.faultsOf(member).every((kind) => maybeTransientFaults.includes(kind))) return false;
@@ -218,20 +218,20 @@ export class LogCopies implements DiskPolicy {
   }
 
   /**
-   * Whether a disk fault has actually affected an operation since the member's current `DamageEpisode` began.
+   * Whether a disk fault has actually affected an operation since the member's current `DamagePeriod` began.
    */
   private wasHit(member: number): boolean {
-    return this.process(member).disk.faultsHit > (this.episodes.get(member)?.hitsBefore ?? Infinity);
+    return this.process(member).disk.faultsHit > (this.damagePeriods.get(member)?.hitsBefore ?? Infinity);
   }
 
   /** Whether a disk fault has taken effect on the member's disk, and the member has not recovered from it. */
   isDamaged(member: number): boolean {
-    return this.atlas.harmAt(member) !== null && (this.wasHit(member) || !this.hasOwnDisk(member));
+    return this.atlas.failureModeAt(member) !== null && (this.wasHit(member) || !this.hasOwnDisk(member));
   }
 
   /** Whether the member may have lost acknowledged entries without being able to detect it. */
   private hasForgotten(member: number): boolean {
-    return this.atlas.harmAt(member) === 'forgets' && this.wasHit(member);
+    return this.atlas.failureModeAt(member) === 'forgets' && this.wasHit(member);
   }
 
   /**
@@ -270,8 +270,8 @@ export class LogCopies implements DiskPolicy {
     const { atlas } = this;
     const members = this.processes.flatMap(({ number: member }): DamagedMember[] => {
       const faults = atlas.faultsOf(member);
-      const harm = atlas.harmAt(member);
-      const copy = harm === null ? 'repaired' : harm === 'stops' ? 'damaged' : 'forgetful';
+      const failureMode = atlas.failureModeAt(member);
+      const copy = failureMode === null ? 'repaired' : failureMode === 'stops' ? 'damaged' : 'forgetful';
       return faults.length === 0 ? [] : [{ member, faults, copy }];
     });
     if (members.length === 0) return null;

@@ -1,6 +1,6 @@
 /**
  * The timing of the default nemesis. Each seed enables a random subset of the faults (swarm testing) and
- * draws a style. It then repeats one episode:
+ * draws a style. It then repeats one round:
  *
  *     conditions      |---------- slow disk, lossy links, ... ----------|
  *     interruptions      kill --- restart   reset   crash --- restart
@@ -8,19 +8,19 @@
  *                        at a site          during the recovery from the previous one
  *
  * A condition degrades the environment for as long as it lasts. An interruption does its harm at the moment
- * at which it lands, so it is often aimed at an I/O boundary (aim.ts).
+ * at which it lands, so it is often triggered by an I/O boundary (trigger_picker.ts).
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
-import { type Affinity, Aim, pickWeighted } from './aim.ts';
+import { type Affinity, TriggerPicker, pickWeighted } from './trigger_picker.ts';
 import type { Nemesis } from './nemesis.ts';
 
 /** A fault that the default nemesis can start and later heal. */
 export interface DisruptionRules {
-  /** The boundaries that an interruption aims at. A fault without this field is a condition. */
-  readonly aim?: Affinity;
+  /** The boundaries that can trigger an interruption. A fault without this field is a condition. */
+  readonly affinity?: Affinity;
   /** Set if it does harm mainly by outlasting timeouts, or by letting requests pile up. */
   readonly needsTime?: true;
   /** Set if it is over at once, so that there is nothing to heal. */
@@ -33,7 +33,7 @@ export interface DisruptionRules {
   readonly weight?: number;
   /**
    * Starts the fault and returns a function that heals it. Besides `victim`, the fault may affect the other
-   * `targets`. `peer` is the other end of the I/O at which it is aimed, if there is one.
+   * `targets`. `peer` is the other end of the I/O that triggered it, if there is one.
    */
   readonly start: (
     nemesis: Nemesis,
@@ -45,8 +45,8 @@ export interface DisruptionRules {
 
 /** The timing parameters that a seed draws, besides its set of faults. */
 interface Style {
-  /** The share of interruptions that are aimed. */
-  readonly aimedPercent: number;
+  /** The share of interruptions that are triggered by an I/O boundary. */
+  readonly triggeredPercent: number;
   /** The share of interruptions that are followed by another one during the recovery. */
   readonly repeatPercent: number;
   /** The longest wait between two interruptions. */
@@ -62,16 +62,22 @@ interface Style {
  * timeouts fire and leases expire.
  */
 const styles: readonly Style[] = [
-  { aimedPercent: 95, repeatPercent: 40, gapMs: 600, downMs: [10, 10, 50, 300], stallMs: [100, 1000, 2500] },
   {
-    aimedPercent: 80,
+    triggeredPercent: 95,
+    repeatPercent: 40,
+    gapMs: 600,
+    downMs: [10, 10, 50, 300],
+    stallMs: [100, 1000, 2500],
+  },
+  {
+    triggeredPercent: 80,
     repeatPercent: 50,
     gapMs: 800,
     downMs: [20, 300, 1500, 3000],
     stallMs: [1000, 3000, 6000],
   },
   {
-    aimedPercent: 50,
+    triggeredPercent: 50,
     repeatPercent: 30,
     gapMs: 1000,
     downMs: [1000, 4000, 8000],
@@ -95,11 +101,11 @@ interface Target {
   readonly peer?: number | undefined;
 }
 
-/** The episodes of one run. */
-export class Episodes<Rules extends DisruptionRules> {
+/** The default nemesis' rounds in one run. */
+export class NemesisRounds<Rules extends DisruptionRules> {
   private readonly nemesis: Nemesis;
   private readonly random: RandomStream;
-  private readonly aim: Aim;
+  private readonly triggers: TriggerPicker;
   private readonly targetsFor: (rules: Rules) => readonly number[];
   private readonly shuffled: readonly Rules[];
   private readonly enabledPercent: number;
@@ -110,7 +116,7 @@ export class Episodes<Rules extends DisruptionRules> {
   constructor(nemesis: Nemesis, faults: readonly Rules[], targetsFor: (rules: Rules) => readonly number[]) {
     this.nemesis = nemesis;
     this.random = nemesis.random;
-    this.aim = new Aim(nemesis);
+    this.triggers = new TriggerPicker(nemesis);
     this.targetsFor = targetsFor;
     // A heavier fault tends to come earlier, and so is enabled in more seeds.
     const rankOf = ({ weight = 1 }: Rules): number =>
@@ -126,10 +132,10 @@ export class Episodes<Rules extends DisruptionRules> {
 
   /** Runs until the fault phase ends. */
   *run(): Script {
-    const { aim, random, nemesis } = this;
-    yield* aim.sleep(quietStartMs);
+    const { triggers, random, nemesis } = this;
+    yield* triggers.sleep(quietStartMs);
     for (;;) {
-      yield* aim.sleep(random.between(50, this.style.gapMs));
+      yield* triggers.sleep(random.between(50, this.style.gapMs));
       const { interruptions, conditions } = this.enabled();
       const count = interruptions.length === 0 ? 2 : random.below(3);
       const picked = new Set(Array.from({ length: count }, () => this.pick(conditions)));
@@ -140,11 +146,11 @@ export class Episodes<Rules extends DisruptionRules> {
       const lastsMs = heals.length === 0 ? 0 : random.between(100, random.pick([1000, 4000, 8000]));
       const endNs = nemesis.nowNs + lastsMs * nsPerMs;
       do {
-        if (heals.length > 0) yield* aim.sleep(random.between(50, this.style.gapMs));
+        if (heals.length > 0) yield* triggers.sleep(random.between(50, this.style.gapMs));
         yield* this.interrupt(interruptions);
       } while (nemesis.nowNs < endNs);
       // Leave the boundary of the last interruption, so that it does not become the trigger of the repairs.
-      yield* aim.sleep(1);
+      yield* triggers.sleep(1);
       for (const heal of heals) heal();
     }
   }
@@ -155,8 +161,8 @@ export class Episodes<Rules extends DisruptionRules> {
     const subsetOf = (faults: Rules[]): Rules[] =>
       faults.slice(0, Math.ceil((faults.length * enabledPercent) / 100));
     const possible = this.shuffled.filter((each) => this.targetsFor(each).length > 0);
-    const conditions = subsetOf(possible.filter((each) => each.aim === undefined));
-    const all = possible.filter((each) => each.aim !== undefined);
+    const conditions = subsetOf(possible.filter((each) => each.affinity === undefined));
+    const all = possible.filter((each) => each.affinity !== undefined);
     if (focus === 'one interruption') return { interruptions: all.slice(0, 1), conditions };
     const survivable = all.filter((each) => each.endsProcess !== true);
     return {
@@ -167,7 +173,7 @@ export class Episodes<Rules extends DisruptionRules> {
 
   /** Injects one interruption, and perhaps more while the system reacts to it and recovers from it. */
   private *interrupt(interruptions: readonly Rules[]): Script {
-    const { aim, random, style } = this;
+    const { triggers, random, style } = this;
     const powerLoss = interruptions.find((each) => each.losesUnsynced);
     if (powerLoss !== undefined && random.chance(1, 3) && (yield* this.exposeMissingSync(powerLoss))) return;
     let rules = this.pick(interruptions);
@@ -179,7 +185,7 @@ export class Episodes<Rules extends DisruptionRules> {
       const downMs = yield* this.outage(rules, target, interruptions);
       if (!random.chance(style.repeatPercent, 100)) return;
       rules = this.pickNext(interruptions, rules);
-      const boundary = yield* aim.untilRecovery(
+      const boundary = yield* triggers.untilRecovery(
         this.targetsFor(rules),
         Math.min(recoveryMs, 300 + 2 * downMs),
       );
@@ -189,7 +195,7 @@ export class Episodes<Rules extends DisruptionRules> {
 
   /** Starts a fault, waits and heals it. Returns how long it lasted, in ms. */
   private *outage(rules: Rules, target: Target, interruptions: readonly Rules[]): Script<number> {
-    const { aim, random, style, nemesis } = this;
+    const { triggers, random, style, nemesis } = this;
     const heals = [this.start(rules, target)];
     if (rules.isInstant === true) return 0;
     const limitMs = random.pick(rules.needsTime === true ? style.stallMs : style.downMs);
@@ -199,10 +205,10 @@ export class Episodes<Rules extends DisruptionRules> {
       // Overlap two faults. The second one lands at once, or as a client fails over.
       const second = this.pickNext(interruptions, rules);
       const isAtOnce = random.chance(1, 2);
-      const failover = isAtOnce ? null : yield* aim.untilRecovery(this.targetsFor(second), downMs);
+      const failover = isAtOnce ? null : yield* triggers.untilRecovery(this.targetsFor(second), downMs);
       if (isAtOnce || failover !== null) heals.push(this.start(second, this.targetAt(second, failover)));
     }
-    yield* aim.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
+    yield* triggers.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
     for (const heal of heals) heal();
     return downMs;
   }
@@ -211,13 +217,13 @@ export class Episodes<Rules extends DisruptionRules> {
    * Hits one machine again and again, each time at another step of its recovery, so that its backlog grows.
    */
   private *flap(rules: Rules, first: Target): Script {
-    const { aim, random } = this;
+    const { triggers, random } = this;
     let target = first;
     for (let left = random.between(2, 6); ; left--) {
       const heal = this.start(rules, target);
-      if (rules.isInstant !== true) yield* aim.sleep(random.between(1, 100));
+      if (rules.isInstant !== true) yield* triggers.sleep(random.between(1, 100));
       heal();
-      const boundary = left === 0 ? null : yield* aim.untilRecovery([target.victim], recoveryMs);
+      const boundary = left === 0 ? null : yield* triggers.untilRecovery([target.victim], recoveryMs);
       if (boundary === null) return;
       target = { ...target, peer: this.peerAt(boundary) };
     }
@@ -225,22 +231,22 @@ export class Episodes<Rules extends DisruptionRules> {
 
   /** Cuts the power right after an output that follows an unsynced write. Returns false if there is none. */
   private *exposeMissingSync(powerLoss: Rules): Script<boolean> {
-    const { aim, random } = this;
+    const { triggers, random } = this;
     const targets = this.targetsFor(powerLoss);
-    const output = yield* aim.untilPrematureOutput(targets);
+    const output = yield* triggers.untilPrematureOutput(targets);
     if (output === null) return false;
     const restart = this.start(powerLoss, { victim: output.machine, targets });
     // Restart soon, before later writes hide the loss.
-    yield* aim.sleep(random.between(1, random.pick([10, 10, 300])));
+    yield* triggers.sleep(random.between(1, random.pick([10, 10, 300])));
     restart();
     return true;
   }
 
   private *untilSite(rules: Rules): Script<Boundary | null> {
     const targets = this.targetsFor(rules);
-    if (rules.aim === undefined || targets.length === 0) return null;
-    if (!this.random.chance(this.style.aimedPercent, 100)) return null;
-    return yield* this.aim.untilSite(drawVictim(this.nemesis, targets), targets, rules.aim);
+    if (rules.affinity === undefined || targets.length === 0) return null;
+    if (!this.random.chance(this.style.triggeredPercent, 100)) return null;
+    return yield* this.triggers.untilSite(drawVictim(this.nemesis, targets), targets, rules.affinity);
   }
 
   private pick(faults: readonly Rules[]): Rules | undefined {

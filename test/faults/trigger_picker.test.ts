@@ -48,9 +48,9 @@ beforeAll(() => {
 
 const count = (selects: (fault: ScheduledFault) => boolean): number => faults.filter(selects).length;
 
-it('aims every kind of interruption', () => {
-  const aimed = new Set(faults.flatMap(({ kind, trigger }) => (trigger === undefined ? [] : kind)));
-  expect([...aimed].toSorted()).toEqual(['crash', 'kill', 'partition', 'pause', 'stop']);
+it('triggers every kind of interruption at a boundary', () => {
+  const triggered = new Set(faults.flatMap(({ kind, trigger }) => (trigger === undefined ? [] : kind)));
+  expect([...triggered].toSorted()).toEqual(['crash', 'kill', 'partition', 'pause', 'stop']);
 });
 
 it('hits a rare message far more often than its share of the traffic', () => {

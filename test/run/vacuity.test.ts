@@ -15,7 +15,7 @@ import {
 } from '../../sim/api/library.ts';
 import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { resultOf, type SwarmResult, tally, unearnedReasons } from '../../sim/search/swarm.ts';
+import { resultOf, type SwarmResult, tally, swarmInconclusiveReasons } from '../../sim/search/swarm.ts';
 import { chain } from './chain.ts';
 
 function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
@@ -28,7 +28,7 @@ function resultsOf(given: Scenario, seeds = 3): SwarmResult[] {
 function reasonsOf(given: Scenario, seeds?: number) {
   const counted = tally(resultsOf(given, seeds));
   expect(counted.groups).toEqual([]);
-  return unearnedReasons(counted, 'test');
+  return swarmInconclusiveReasons(counted, 'test');
 }
 
 const calm = { durationMs: 1000, nemesis: { faults: [] } };
@@ -263,7 +263,7 @@ describe('a model without a successful operation', () => {
 });
 
 it('a swarm without runs is inconclusive', () => {
-  expect(unearnedReasons(tally([]), 'test')).toMatchObject([{ messageId: 'earned/no-run' }]);
+  expect(swarmInconclusiveReasons(tally([]), 'test')).toMatchObject([{ messageId: 'earned/no-run' }]);
 });
 
 it('the summary of a pass counts faults by family, without their repairs', () => {

@@ -1,4 +1,4 @@
-/** The commands report an unearned pass as inconclusive, and never overwrite another scenario's files. */
+/** The commands report a vacuous pass as inconclusive, and never overwrite another scenario's files. */
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

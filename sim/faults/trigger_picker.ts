@@ -81,7 +81,7 @@ const inputKinds: ReadonlySet<string> = new Set(['boot', 'receive', 'synced']);
 const recoveryKinds: ReadonlySet<string> = new Set(['boot', 'connect', 'accept']);
 
 /** The statistics of one run's boundaries, and the waits that use them. */
-export class Aim {
+export class TriggerPicker {
   private readonly nemesis: Nemesis;
   private readonly sites = new Map<string, Site>();
   /** The machines that have changed a file since their last input. */

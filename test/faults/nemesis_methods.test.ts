@@ -43,19 +43,19 @@ function faultsOf(given: Scenario, inject: (nemesis: EtcdNemesis) => void) {
   return run.faultSchedule;
 }
 
-it.for(['stop', 'kill'] as const)('a power loss after %s drops unsynced writes', (verb) => {
+it.for(['stop', 'kill'] as const)('a power loss after %s drops unsynced writes', (methodName) => {
   const boots = bootsWith(function* (nemesis) {
     yield* nemesis.sleep(200);
-    nemesis[verb](1);
+    nemesis[methodName](1);
     yield* nemesis.sleep(10);
     nemesis.crash(1, 'drop');
   });
   expect(boots).toMatchObject([{ found: null }, { found: null }]);
 });
 
-it.for(['pause', 'stop', 'kill'] as const)('%s takes effect during a boot', (verb) => {
+it.for(['pause', 'stop', 'kill'] as const)('%s takes effect during a boot', (methodName) => {
   const boots = bootsWith(function* (nemesis) {
-    nemesis[verb](1);
+    nemesis[methodName](1);
     yield* nemesis.sleep(500);
     nemesis.resume(1);
     nemesis.restart(1);
@@ -98,9 +98,9 @@ it.for<[keyof EtcdNemesis, string, ...unknown[]]>([
   ['forge', 'precent', 1, 2, 'MsgApp', { precent: 1 }],
   ['failpoint', 'site', 1, 'nowhere'],
   ['version', 'bugs', 1, 'a-bug'],
-])('%s rejects an invalid `%s`', ([verb, name, ...args]) => {
+])('%s rejects an invalid `%s`', ([methodName, name, ...args]) => {
   const faults = faultsOf({ machines: { app: etcd() }, clients: 1 }, (nemesis) => {
-    const method = nemesis[verb] as (...args: unknown[]) => Script | undefined;
+    const method = nemesis[methodName] as (...args: unknown[]) => Script | undefined;
     expect(() => method.apply(nemesis, args)?.next()).toThrow(
       expect.objectContaining({ name: 'UsageError', path: [name] }),
     );

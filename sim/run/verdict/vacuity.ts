@@ -1,5 +1,6 @@
 /**
- * Decides whether runs without a violation have earned a pass. They have not if, in all seeds together:
+ * Detects a vacuous pass: runs that have no violation only because they tested nothing. Such runs are
+ * inconclusive. A pass is vacuous if, in all seeds together:
  *
  *     a property read nothing but empty data
  *     a kind of operation never succeeded
@@ -40,7 +41,7 @@ const operationsSucceed: Property = {
 const faultlessRunsMin = 3;
 const sourcesShown = 5;
 
-/** Returns why the runs of one scenario do not earn a pass. The list is empty if they do. */
+/** Returns why the runs of one scenario would pass only vacuously. The list is empty if their pass counts. */
 export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): InconclusiveReason[] {
   if (runs.length === 0) return [{ id: 'test/ran', ...msg('earned/no-run', 'no seed ran') }];
   // Failing operations come first, because they are a likely cause of missing data.
@@ -53,10 +54,10 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
 }
 
 /**
- * Returns a single run with the verdict that it has earned by itself. A property that read nothing, but might
+ * Returns a single run with an inconclusive verdict if its own pass is vacuous. A property that read nothing, but might
  * in another seed, is marked `not exercised`.
  */
-export function withEarnedVerdict(file: RunFile): RunFile {
+export function withVacuityCheck(file: RunFile): RunFile {
   const { verdict, activity } = file.info;
   if (!verdict.passed || activity === undefined) return file;
   const reasons = inconclusiveReasons([activity], 'sample');
@@ -75,16 +76,16 @@ export function withEarnedVerdict(file: RunFile): RunFile {
       status: 'unknown',
       detail: messageOf(reason),
     }));
-  const earned = { ...verdict, passed: reasons.length === 0, checks: [...added, ...checks] };
-  return { ...file, info: { ...file.info, verdict: earned } };
+  const checked = { ...verdict, passed: reasons.length === 0, checks: [...added, ...checks] };
+  return { ...file, info: { ...file.info, verdict: checked } };
 }
 
 /**
- * Returns `replayed`. If the recorded run was inconclusive, it first applies `withEarnedVerdict`, so that the
+ * Returns `replayed`. If the recorded run was inconclusive, it first applies `withVacuityCheck`, so that the
  * replay does not pass instead. Any other replay only shows whether a violation recurs.
  */
 export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
-  return verdictNameOf(recorded.info.verdict) === 'inconclusive' ? withEarnedVerdict(replayed) : replayed;
+  return verdictNameOf(recorded.info.verdict) === 'inconclusive' ? withVacuityCheck(replayed) : replayed;
 }
 
 /**
