@@ -236,7 +236,7 @@ export interface CrashPointResult {
   readonly summary: string;
   /** The runs that did not pass, grouped by their first violation. */
   readonly failures: readonly CrashPointFailure[];
-  /** Why runs without any failure have not earned a pass, such as a check that read only empty data. */
+  /** The reasons why runs without any failure are inconclusive, such as a check that read only empty data. */
   readonly inconclusive: readonly string[];
 }
 
