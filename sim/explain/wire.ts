@@ -4,14 +4,19 @@
  *
  *     HTTP/1     responses answer requests in order (RFC 9112, section 9.3.2)
  *     HTTP/2     by stream (RFC 9113). A gRPC stream has one message for each length-prefixed record
- *     RESP       Redis's protocol (resp.ts)
+ *     RESP       Redis's protocol
  *     SQL        by the statements that a database's service has traced (see sim/run/machines/sql.ts)
  *     other      each write is a message, and none is paired
  *
- * The input is whatever a program wrote, so every decoder stops at the first thing that it cannot parse.
+ * The input is whatever a program wrote, so the decoders (sim/protocols) stop at the first malformed message.
  */
+import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
+import { GrpcDecoder } from '../protocols/grpc.ts';
+import { HttpDecoder } from '../protocols/http1.ts';
+import { FrameType, Http2Decoder, type Http2Frame, http2Preface } from '../protocols/http2.ts';
+import { RespDecoder, type RespFrame, RespPairing } from '../protocols/resp.ts';
 import type { HeaderList } from '../run/world/recorder.ts';
-import { describeCommand, describeResp, readResp, type RespFrame, RespPairing } from './resp.ts';
+import { describeCommand, describeResp } from './resp.ts';
 import { formatSqlBody, formatSqlResult, type SqlFacts } from '../trace/sql.ts';
 
 /** A message within one direction of a connection. */
@@ -47,8 +52,6 @@ export interface WireInput {
   readonly writeEnds: readonly number[];
 }
 
-const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
-
 /** Decodes a connection. `isGrpc` tells which HTTP/2 streams carry gRPC. */
 export function decodeConnection(
   client: WireInput,
@@ -67,8 +70,12 @@ const tlsHeaderBytes = 5;
 /** Skips the one record of a simulated TLS handshake. What follows it is not encrypted. */
 function startOf(bytes: string): number {
   return bytes.startsWith('\x16\x03') && bytes.length >= tlsHeaderBytes
-    ? tlsHeaderBytes + bigEndian(bytes, 3, 2)
+    ? tlsHeaderBytes + bytes.charCodeAt(3) * 256 + bytes.charCodeAt(4)
     : 0;
+}
+
+function afterHandshake(bytes: string): Uint8Array {
+  return toBytes(bytes.slice(startOf(bytes)) as ByteString);
 }
 
 function unpaired(client: WireInput, clientAt: number, server: WireInput, serverAt: number): Exchange[] {
@@ -122,136 +129,93 @@ export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: numbe
 // --- HTTP/1
 
 function decodeHttp(client: WireInput, server: WireInput): Exchange[] {
+  const requests = new HttpDecoder('request', startOf(client.bytes))
+    .push(afterHandshake(client.bytes))
+    .close();
+  const responses = new HttpDecoder('response', startOf(server.bytes))
+    .push(afterHandshake(server.bytes))
+    .close();
   const exchanges: Exchange[] = [];
-  let [clientAt, serverAt] = [startOf(client.bytes), startOf(server.bytes)];
   for (;;) {
-    const request = readHttp(client.bytes, clientAt, null);
+    const request = readHttp(requests, client.bytes.length);
     if (request === undefined) return exchanges;
-    let response = readHttp(server.bytes, serverAt, request.title);
+    responses.isResponseToHead = request.title.startsWith('HEAD ');
+    let response = readHttp(responses, server.bytes.length);
     // An interim response, such as 100 Continue, precedes the real one.
     while (response !== undefined && /^1(?!01)/.test(response.title))
-      response = readHttp(server.bytes, response.end, request.title);
+      response = readHttp(responses, server.bytes.length);
     exchanges.push({ protocol: 'http', request, response });
-    [clientAt, serverAt] = [request.end, response?.end ?? server.bytes.length];
     if (response?.title.startsWith('101') === true)
-      return [...exchanges, ...unpaired(client, clientAt, server, serverAt)];
+      return [...exchanges, ...unpaired(client, request.end, server, response.end)];
   }
 }
 
-/** Reads a request, or the response to the request with the title `answers`. */
-function readHttp(bytes: string, start: number, answers: string | null): WireMessage | undefined {
-  const headEnd = bytes.indexOf('\r\n\r\n', start);
-  if (headEnd < 0) return undefined;
-  const [first = '', ...lines] = bytes.slice(start, headEnd).split('\r\n');
-  const title = first.replace(answers === null ? / HTTP\/1\.[01]$/ : /^HTTP\/1\.[01] /, '');
-  if (title === first) return undefined;
-  const headers = lines.map((line) => {
-    const colon = line.indexOf(':');
-    return [line.slice(0, colon), line.slice(colon + 1).trim()] as const;
-  });
-  const valueOf = (name: string): string | undefined =>
-    headers.find((header) => header[0].toLowerCase() === name)?.[1];
-  const bodyAt = headEnd + '\r\n\r\n'.length;
-  const message = { start, end: bodyAt, marks: [bodyAt], title, headers, body: '' };
-  if (answers !== null && (answers.startsWith('HEAD ') || /^(?:1|204|304)/.test(title))) return message;
-  if (/chunked/i.test(valueOf('transfer-encoding') ?? '')) return readChunks(bytes, message);
-  const length = Number(valueOf('content-length') ?? (answers === null ? 0 : Infinity));
-  const end = Math.min(bytes.length, bodyAt + (length > 0 ? length : 0));
-  return { ...message, end, body: bytes.slice(bodyAt, end) };
-}
-
-function readChunks(bytes: string, message: WireMessage): WireMessage {
-  const header = /([\da-f]+)[^\r]*\r\n/iy;
-  for (;;) {
-    header.lastIndex = message.end;
-    const size = Number.parseInt(header.exec(bytes)?.[1] ?? '', 16);
-    if (Number.isNaN(size)) return message;
-    const at = header.lastIndex;
-    if (size === 0) {
-      const trailersEnd = bytes.indexOf('\r\n\r\n', at - '\r\n'.length);
-      return { ...message, end: trailersEnd < 0 ? bytes.length : trailersEnd + '\r\n\r\n'.length };
-    }
-    message.body += bytes.slice(at, at + size);
-    message.end = Math.min(bytes.length, at + size + '\r\n'.length);
+/** Reads the next message, or as much of its body as was sent before the offset `inputEnd`. */
+function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefined {
+  const head = decoder.next();
+  if (typeof head === 'string' || head.kind !== 'head') return undefined;
+  const { start, end, title, headers } = head;
+  const message = { start, end, marks: [end], title, headers, body: '' };
+  for (const part of decoder) {
+    message.end = part.kind === 'lastChunk' ? inputEnd : part.end;
+    if (part.kind === 'end') break;
+    if (part.kind !== 'body') continue;
+    message.body += fromBytes(part.bytes);
+    if (!head.isChunked) continue;
+    message.end = Math.min(inputEnd, part.end + '\r\n'.length);
     message.marks.push(message.end);
   }
+  return message;
 }
 
 // --- HTTP/2 and gRPC
 
-const frameHeaderBytes = 9;
-const grpcPrefixBytes = 5;
-const FrameType = { data: 0, headers: 1 } as const;
-const paddedFlag = 8;
+const hasData = ({ type, content }: Http2Frame): boolean => type === FrameType.data && content.length > 0;
 
-/** A DATA or HEADERS frame. Only the former has `data`. */
-interface Frame {
-  readonly start: number;
-  readonly end: number;
-  readonly data: string;
-}
-
-function bigEndian(bytes: string, at: number, count: number): number {
-  let value = 0;
-  for (let i = 0; i < count; i++) value = value * 256 + bytes.charCodeAt(at + i);
-  return value;
-}
-
-function framesByStream(bytes: string, from: number): Map<number, Frame[]> {
-  const streams = new Map<number, Frame[]>();
-  for (let start = from; start + frameHeaderBytes <= bytes.length;) {
-    const end = start + frameHeaderBytes + bigEndian(bytes, start, 3);
-    if (end > bytes.length) break;
-    const [type, flags] = [bytes.charCodeAt(start + 3), bytes.charCodeAt(start + 4)];
-    const stream = bigEndian(bytes, start + 5, 4);
-    let data = type === FrameType.data ? bytes.slice(start + frameHeaderBytes, end) : '';
-    if (data !== '' && (flags & paddedFlag) !== 0) data = data.slice(1, data.length - data.charCodeAt(0));
-    if (type === FrameType.data || type === FrameType.headers) {
-      if (!streams.has(stream)) streams.set(stream, []);
-      streams.get(stream)?.push({ start, end, data });
-    }
-    start = end;
+/** Returns the DATA and HEADERS frames of each stream. */
+function framesByStream(sender: 'client' | 'server', bytes: string): Map<number, Http2Frame[]> {
+  const streams = new Map<number, Http2Frame[]>();
+  for (const frame of new Http2Decoder(sender, startOf(bytes)).push(afterHandshake(bytes))) {
+    if (frame.type !== FrameType.data && frame.type !== FrameType.headers) continue;
+    if (!streams.has(frame.stream)) streams.set(frame.stream, []);
+    streams.get(frame.stream)?.push(frame);
   }
   return streams;
 }
 
-function wholeStream(frames: readonly Frame[]): WireMessage[] {
+function wholeStream(frames: readonly Http2Frame[]): WireMessage[] {
   const [first, last] = [frames[0], frames.at(-1)];
   if (first === undefined || last === undefined) return [];
-  const body = frames.map(({ data }) => data).join('');
+  const body = frames
+    .filter(hasData)
+    .map(({ content }) => fromBytes(content))
+    .join('');
   return [{ start: first.start, end: last.end, marks: frames.map(({ end }) => end), title: '', body }];
 }
 
-function grpcMessages(frames: readonly Frame[]): WireMessage[] {
+function grpcMessages(frames: readonly Http2Frame[]): WireMessage[] {
   const messages: WireMessage[] = [];
-  let [pending, start] = ['', 0];
+  const decoder = new GrpcDecoder();
+  let start = 0;
   for (const frame of frames) {
-    if (pending === '') start = frame.start;
+    if (decoder.unreadBytes === 0) start = frame.start;
+    if (hasData(frame)) decoder.push(frame.content);
     // The caller of a unary call gets its response only with the trailers.
-    if (frame.data === '') messages.at(-1)?.marks.push(frame.end);
-    pending += frame.data;
-    while (pending.length >= grpcPrefixBytes) {
-      const size = grpcPrefixBytes + bigEndian(pending, 1, 4);
-      if (pending.length < size) break;
-      messages.push({
-        start,
-        end: frame.end,
-        marks: [],
-        title: '',
-        body: pending.slice(grpcPrefixBytes, size),
-      });
-      [pending, start] = [pending.slice(size), frame.start];
+    else messages.at(-1)?.marks.push(frame.end);
+    for (const message of decoder) {
+      messages.push({ start, end: frame.end, marks: [], title: '', body: fromBytes(message) });
+      start = frame.start;
     }
   }
   return messages;
 }
 
 function decodeHttp2(client: string, server: string, isGrpc: (stream: number) => boolean): Exchange[] {
-  const answers = framesByStream(server, startOf(server));
-  return [...framesByStream(client, startOf(client) + http2Preface.length)].flatMap(([stream, frames]) => {
+  const answers = framesByStream('server', server);
+  return [...framesByStream('client', client)].flatMap(([stream, frames]) => {
     const answer = answers.get(stream) ?? [];
     // An error is a response without a message.
-    const isError = answer.every(({ data }) => data === '');
+    const isError = !answer.some(hasData);
     const exchanges = isGrpc(stream)
       ? inPairs('grpc', grpcMessages(frames), isError ? wholeStream(answer) : grpcMessages(answer))
       : inPairs('http2', wholeStream(frames), wholeStream(answer));
@@ -261,11 +225,8 @@ function decodeHttp2(client: string, server: string, isGrpc: (stream: number) =>
 
 // --- RESP
 
-function respFrames(bytes: string): (RespFrame & { readonly start: number })[] {
-  const frames = [];
-  for (let start = startOf(bytes), frame; (frame = readResp(bytes, start)) !== undefined; start = frame.end)
-    frames.push({ ...frame, start });
-  return frames;
+function respFrames(bytes: string): RespFrame[] {
+  return [...new RespDecoder(startOf(bytes)).push(afterHandshake(bytes))];
 }
 
 const setupCommand = /^(?:hello|auth|client|select|info|ping|command|sentinel|readonly|quit)(?: |$)/i;

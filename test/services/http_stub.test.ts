@@ -9,8 +9,8 @@ import {
   shrink,
   unique,
 } from '../../sim/api/library.ts';
-import { type StubFault } from '../../sim/api/extend.ts';
-import { parseRequest } from '../../sim/services/http_stub/wire.ts';
+import type { StubFault } from '../../sim/api/extend.ts';
+import { RequestReader } from '../../sim/services/http_stub/wire.ts';
 import { simulated } from '../runtimes/node/project.ts';
 import { itLong } from '../runs.ts';
 
@@ -86,8 +86,14 @@ describe('a Node program', () => {
 });
 
 describe('the request parser', () => {
+  function readerOf(text: string): RequestReader {
+    const reader = new RequestReader();
+    reader.push(Buffer.from(text));
+    return reader;
+  }
+
   it('lower-cases the names of headers, but not their values', () => {
-    expect(parseRequest('GET / HTTP/1.1\r\nIdempotency-Key: Ab\r\n\r\n')).toHaveProperty('request.headers', {
+    expect(readerOf('GET / HTTP/1.1\r\nIdempotency-Key: Ab\r\n\r\n').next()).toHaveProperty('headers', {
       'idempotency-key': 'Ab',
     });
   });
@@ -97,12 +103,14 @@ describe('the request parser', () => {
     'POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nab\r\n1\r\nc\r\n0\r\nSum: 1\r\n\r\n',
   ])('waits for the whole request, and stops before the next one: %j', (text) => {
     for (let length = 0; length < text.length; length++)
-      expect(parseRequest(text.slice(0, length)).kind).toBe('incomplete');
-    expect(parseRequest(text + text)).toMatchObject({ request: { body: 'abc' }, length: text.length });
+      expect(readerOf(text.slice(0, length)).next()).toBe('incomplete');
+    const reader = readerOf(text + text);
+    const request = { method: 'POST', body: 'abc' };
+    expect([reader.next(), reader.next(), reader.next()]).toMatchObject([request, request, 'incomplete']);
   });
 
   it.each(['PING\r\n\r\n', 'GET / HTTP/1.1\r\nContent-Length: -1\r\n\r\n'])('rejects %j', (text) => {
-    expect(parseRequest(text).kind).toBe('malformed');
+    expect(readerOf(text).next()).toBe('malformed');
   });
 });
 

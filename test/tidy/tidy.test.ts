@@ -47,7 +47,7 @@ const coreLayers = [
 const sharedCore = /^core\/(raft\/message_names\.ts$|base\/|ports\.ts$|limits\.ts$|version\.ts$)/;
 
 /** The directories of sim/ that must not depend on any particular service or runtime, lowest layer first. */
-const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search', 'explain'].map(
+const generic = ['base', 'world', 'protocols', 'faults', 'trace', 'checkers', 'run', 'search', 'explain'].map(
   (name) => `sim/${name}/`,
 );
 

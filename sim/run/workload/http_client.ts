@@ -1,6 +1,7 @@
 /** The workload's HTTP/1.1 client, on the world's TCP. Each request has a connection of its own. */
 import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
 import { UsageError } from '../../base/input.ts';
+import { HttpDecoder } from '../../protocols/http1.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import { type Operation } from '../../checkers/history/operation.ts';
@@ -53,7 +54,8 @@ export function sendHttp(
     '',
     body,
   ];
-  let received = '';
+  const responses = new HttpDecoder('response');
+  responses.isResponseToHead = method === 'HEAD';
   const {
     machine,
     world: { recorder },
@@ -62,8 +64,8 @@ export function sendHttp(
   recorder?.addFacts(machine, recorder.beginCall(machine, machine.cause), { port: socket.local.port });
   const stream = new TcpStream(socket, {
     onData(bytes) {
-      if (bytes === null) return then(parseResponse(received, method) ?? 'unknown');
-      received += fromBytes(bytes);
+      if (bytes === null) return then(readResponse(responses.close()) ?? 'unknown');
+      responses.push(bytes);
     },
     onError: (_, syscall) => then(syscall === 'connect' ? 'refused' : 'unknown'),
   });
@@ -71,29 +73,14 @@ export function sendHttp(
   return () => stream.close();
 }
 
-/**
- * Returns null if the response is incomplete (RFC 9112, section 6.3). `received` has one byte per character.
- */
-function parseResponse(received: string, method: string): HttpResponse | null {
-  const [head, code] = /^HTTP\/1\.[01] (\d{3})[^]*?\r\n\r\n/.exec(received) ?? [];
-  if (head === undefined) return null;
-  const [status, rest] = [Number(code), received.slice(head.length)];
-  if (status < 200) return parseResponse(rest, method);
-  if (method === 'HEAD' || status === 204 || status === 304) return { status, body: '' };
-  const length = Number(/^content-length: *(\d+)/im.exec(head)?.[1] ?? rest.length);
-  if (rest.length < length) return null;
-  const body = /^transfer-encoding:.*chunked/im.test(head) ? joinChunks(rest) : rest.slice(0, length);
-  return body === null ? null : { status, body: toText(body as ByteString) };
-}
-
-function joinChunks(chunks: string): string | null {
-  const header = /([\da-f]+).*\r\n/iy;
-  let body = '';
-  for (let match = header.exec(chunks); match !== null; match = header.exec(chunks)) {
-    const size = Number.parseInt(match[1] ?? '', 16);
-    if (size === 0) return body;
-    body += chunks.slice(header.lastIndex, header.lastIndex + size);
-    header.lastIndex += size + '\r\n'.length;
+/** Returns the first response that is not an interim one, or null if it is incomplete. */
+function readResponse(responses: HttpDecoder): HttpResponse | null {
+  let [status, body] = [0, ''];
+  for (const part of responses) {
+    if (part.kind === 'head') status = part.status;
+    else if (part.kind === 'body') body += fromBytes(part.bytes);
+    // The last chunk completes the body, even if the trailers are lost (RFC 9112, section 8).
+    else if (status >= 200) return { status, body: toText(body as ByteString) };
   }
   return null;
 }

@@ -2,18 +2,20 @@
  * The connections of an HTTP stub. A connection stays open between requests, and has one request in progress
  * at a time, so that pipelined requests get their responses in order.
  */
-import { fromBytes } from '../../../core/base/bytes.ts';
+import { type ByteString, fromBytes, toBytes } from '../../../core/base/bytes.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
 import { formatHello, parseHello } from '../../world/tls.ts';
-import { formatResponse, parseRequest, type WireRequest, type WireResponse } from './wire.ts';
+import { formatResponse, RequestReader, type WireRequest, type WireResponse } from './wire.ts';
 
 /** Handles a request, and calls `respond` once, now or later. Responding with null resets the connection. */
 export type Exchange = (request: WireRequest, respond: (response: WireResponse | null) => void) => void;
 
 /** Serves HTTP/1.1 on an accepted socket. A client may start with a TLS handshake, except on port 80. */
 export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
-  let received = '';
+  const requests = new RequestReader();
+  /** The first bytes, which are held back until it is clear whether they are a TLS handshake. */
+  let firstBytes = '';
   let state: 'reading' | 'continued' | 'responding' | 'closed' = 'reading';
   let hasClientEnded = false;
   let isAtStart = true;
@@ -28,16 +30,16 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
 
   /** Returns false while it is too early to tell whether the client speaks TLS, or if it has been rejected. */
   const shakeHands = (): boolean => {
-    const parsed = parseHello(received);
+    const parsed = parseHello(firstBytes);
     if (parsed === 'incomplete' && !hasClientEnded) return false;
     isAtStart = false;
+    requests.push(toBytes(firstBytes.slice(typeof parsed === 'string' ? 0 : parsed.length) as ByteString));
     if (typeof parsed === 'string') return true;
     if (socket.local.port === 80) {
       writeStatus(400, true);
       close();
       return false;
     }
-    received = received.slice(parsed.length);
     const protocols = parsed.hello.protocols?.filter((name) => name === 'http/1.1') ?? [];
     stream.write(formatHello({ type: 'server', protocols }));
     return true;
@@ -45,19 +47,17 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
 
   const proceed = (): void => {
     if (state === 'responding' || state === 'closed' || (isAtStart && !shakeHands())) return;
-    const parsed = parseRequest(received);
-    if (parsed.kind === 'malformed') {
+    const request = requests.next();
+    if (request === 'malformed') {
       writeStatus(400, true);
       return close();
     }
-    if (parsed.kind === 'incomplete') {
+    if (request === 'incomplete') {
       if (hasClientEnded) return close();
-      if (!parsed.expectsContinue || state === 'continued') return;
+      if (!requests.expectsContinue || state === 'continued') return;
       state = 'continued';
       return writeStatus(100, false);
     }
-    const { request, length } = parsed;
-    received = received.slice(length);
     state = 'responding';
     exchange(request, (response) => {
       if (state === 'closed') return;
@@ -72,7 +72,8 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
   const stream = new TcpStream(socket, {
     onData(bytes) {
       if (bytes === null) hasClientEnded = true;
-      else received += fromBytes(bytes);
+      else if (isAtStart) firstBytes += fromBytes(bytes);
+      else requests.push(bytes);
       proceed();
     },
     onError: () => close(),

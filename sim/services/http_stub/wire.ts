@@ -1,5 +1,7 @@
-/** The server's side of HTTP/1.1 (RFC 9112): parses requests and formats responses. */
-import { type ByteString, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
+/** The server's side of HTTP/1.1 (RFC 9112): reads requests and formats responses. */
+import { type ByteString, fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
+import type { Decoded } from '../../protocols/decoder.ts';
+import { allowsBody, HttpDecoder, type HttpHead } from '../../protocols/http1.ts';
 
 /** The request line and the headers. */
 interface RequestHead {
@@ -16,67 +18,48 @@ export interface WireRequest extends RequestHead {
   readonly body: string;
 }
 
-/** The result of parsing the first request in a connection's unread bytes. `length` is its size in bytes. */
-export type ParseResult =
-  | { readonly kind: 'request'; readonly request: WireRequest; readonly length: number }
-  | { readonly kind: 'incomplete'; readonly expectsContinue: boolean }
-  | { readonly kind: 'malformed' };
+/** Assembles the requests of a connection. */
+export class RequestReader {
+  private readonly decoder = new HttpDecoder('request');
+  /** The request whose body is being received. */
+  private head: RequestHead | null = null;
+  private body = '';
 
-const malformed: ParseResult = { kind: 'malformed' };
+  /** Whether the client waits for `100 Continue` before it sends the rest of its request. */
+  get expectsContinue(): boolean {
+    return /100-continue/i.test(this.head?.headers['expect'] ?? '');
+  }
 
-/** Parses the first request in `received`, which has one byte per character. */
-export function parseRequest(received: string): ParseResult {
-  const headLength = received.indexOf('\r\n\r\n');
-  if (headLength < 0) return { kind: 'incomplete', expectsContinue: false };
-  const head = parseHead(received.slice(0, headLength));
-  if (head === null) return malformed;
-  const { 'content-length': size = '0', 'transfer-encoding': encoding = '', expect = '' } = head.headers;
-  if (!/^\d+$/.test(size)) return malformed;
-  const start = headLength + '\r\n\r\n'.length;
-  const body = /chunked/i.test(encoding)
-    ? readChunks(received, start)
-    : { bytes: received.slice(start, start + Number(size)), end: start + Number(size) };
-  if (body === null) return malformed;
-  if (body.end > received.length)
-    return { kind: 'incomplete', expectsContinue: /100-continue/i.test(expect) };
-  return { kind: 'request', request: { ...head, body: toText(body.bytes as ByteString) }, length: body.end };
+  push(bytes: Uint8Array): void {
+    this.decoder.push(bytes);
+  }
+
+  /** Takes the next request. The caller must close the connection after `malformed`. */
+  next(): Decoded<WireRequest> {
+    for (;;) {
+      const part = this.decoder.next();
+      if (typeof part === 'string') return part;
+      if (part.kind === 'head') this.head = requestHeadOf(part);
+      if (this.head === null) return 'malformed';
+      if (part.kind === 'body') this.body += fromBytes(part.bytes);
+      if (part.kind !== 'end') continue;
+      const request = { ...this.head, body: toText(this.body as ByteString) };
+      [this.head, this.body] = [null, ''];
+      return request;
+    }
+  }
 }
 
-function parseHead(text: string): RequestHead | null {
-  const [first = '', ...lines] = text.split('\r\n');
-  const [, method, target, version] = /^(\S+) (\S+) HTTP\/(1\.[01])$/.exec(first) ?? [];
-  if (method === undefined || target === undefined) return null;
+function requestHeadOf(head: HttpHead): RequestHead | null {
+  const [, method, target] = /^(\S+) (\S+)$/.exec(head.title) ?? [];
+  if (method === undefined || target === undefined || !head.isValid) return null;
   const headers = new Map<string, string>();
-  for (const line of lines) {
-    const colon = line.indexOf(':');
-    if (colon < 1) return null;
-    const [name, value] = [line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim()];
+  for (const [sentName, value] of head.headers) {
+    const name = sentName.toLowerCase();
     headers.set(name, headers.has(name) ? `${headers.get(name)}, ${value}` : value);
   }
-  const isLast = version === '1.0' || /\bclose\b/i.test(headers.get('connection') ?? '');
+  const isLast = head.version === '1.0' || /\bclose\b/i.test(headers.get('connection') ?? '');
   return { method, target, headers: Object.fromEntries(headers), isLast };
-}
-
-/**
- * Decodes a chunked body. `end` is the offset after it, or Infinity while it is incomplete. Returns null if a
- * chunk is malformed.
- */
-function readChunks(received: string, start: number): { bytes: string; end: number } | null {
-  let bytes = '';
-  for (let at = start; ;) {
-    const lineEnd = received.indexOf('\r\n', at);
-    if (lineEnd < 0) return { bytes, end: Infinity };
-    const size = Number.parseInt(received.slice(at, lineEnd), 16);
-    if (!(size >= 0)) return null;
-    if (size === 0) {
-      // Trailers may follow, up to an empty line.
-      const last = received.indexOf('\r\n\r\n', lineEnd);
-      return { bytes, end: last < 0 ? Infinity : last + '\r\n\r\n'.length };
-    }
-    at = lineEnd + '\r\n'.length;
-    bytes += received.slice(at, at + size);
-    at += size + '\r\n'.length;
-  }
 }
 
 /** Parses a query string or a form. The last value of a repeated name counts. */
@@ -109,7 +92,7 @@ export function formatResponse(
   { method, isLast }: Pick<RequestHead, 'method' | 'isLast'>,
   { status, headers, body }: WireResponse,
 ): Uint8Array {
-  const hasContent = status >= 200 && status !== 204 && status !== 304;
+  const hasContent = allowsBody(status);
   const fields = {
     ...headers,
     ...(hasContent && { 'content-length': fromText(body).length }),

@@ -2,7 +2,8 @@
  * A synchronous Postgres client for detcd's own use: it runs setup scripts and the queries of properties. It
  * connects over loopback, where the server asks for no password.
  */
-import { type Column, encode, MessageReader, protocolVersion, TypeOid, uint16 } from './protocol.ts';
+import { PostgresDecoder } from '../../protocols/postgres.ts';
+import { type Column, encode, Message, protocolVersion, TypeOid, uint16 } from './protocol.ts';
 import type { ServerError } from './server_error.ts';
 
 /** A connection on which reading runs the server until it has responded. */
@@ -42,7 +43,7 @@ export class Client {
   /** Whether a transaction block is open. */
   isInTransaction = false;
   private readonly connection: Connection;
-  private readonly reader = new MessageReader();
+  private readonly responses = new PostgresDecoder();
 
   /** `parameters` are the user, the database and any settings for the session. */
   constructor(connection: Connection, parameters: Readonly<Record<string, string>>) {
@@ -77,17 +78,19 @@ export class Client {
 
   /** Sends messages, and reads up to ReadyForQuery. */
   private exchange(messages: readonly Buffer[], copyData = ''): SqlRow[] {
-    const { connection, reader } = this;
+    const { connection, responses } = this;
     const rows: SqlRow[] = [];
     let columns: Column[] = [];
     let error: ServerError | undefined;
     connection.write(Buffer.concat(messages));
     for (;;) {
-      const message = reader.next();
+      const frame = responses.next();
+      if (frame === 'malformed') throw new RangeError('a message has an invalid length');
+      const message = frame === 'incomplete' ? null : new Message(frame);
       if (message === null) {
         const bytes = connection.read();
         if (bytes === null) throw new StatementError(error);
-        reader.push(bytes);
+        responses.push(bytes);
       } else if (message.type === 'T') columns = message.columns();
       else if (message.type === 'D') rows.push(rowOf(columns, message.values()));
       else if (message.type === 'E') error ??= message.error();

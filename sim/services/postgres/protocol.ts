@@ -1,9 +1,10 @@
 /**
- * The messages of PostgreSQL's frontend/backend protocol, version 3 (chapter "Message Formats" of its manual).
- * A message is a type byte, a 32-bit length that includes itself, and a body. The client's first messages have
- * no type byte.
+ * The messages of PostgreSQL's frontend/backend protocol, version 3 (chapter "Message Formats" of its
+ * manual). sim/protocols/postgres.ts splits a connection into messages. This module reads their fields, and
+ * encodes them.
  */
 import type { ServerError } from './server_error.ts';
+import type { PostgresFrame } from '../../protocols/postgres.ts';
 import type { ByteRange } from '../../trace/sql.ts';
 
 /** The port on which the servers listen. */
@@ -41,9 +42,9 @@ export class Message implements ByteRange {
   private readonly body: Buffer;
   private at = 0;
 
-  constructor(type: string, body: Buffer, start: number, end: number) {
+  constructor({ type, body, start, end }: PostgresFrame) {
     this.type = type;
-    this.body = body;
+    this.body = Buffer.from(body.buffer, body.byteOffset, body.length);
     this.start = start;
     this.end = end;
   }
@@ -103,52 +104,6 @@ export class Message implements ByteRange {
       context: fields.get('W'),
       position: fields.has('P') ? Number(fields.get('P')) : undefined,
     };
-  }
-}
-
-/** Splits one direction of a connection into messages. */
-export class MessageReader {
-  /** The number of bytes that have been taken. */
-  offset = 0;
-  private chunks: Buffer[] = [];
-  private length = 0;
-
-  /** Adds a copy of the bytes. */
-  push(bytes: Uint8Array): void {
-    this.chunks.push(Buffer.from(bytes));
-    this.length += bytes.length;
-  }
-
-  /** Returns the next message, or null until it is complete. Throws RangeError for an invalid length. */
-  next(hasType = true): Message | null {
-    const typeBytes = hasType ? 1 : 0;
-    const header = this.peek(typeBytes + 4);
-    if (header === null) return null;
-    const length = header.readInt32BE(typeBytes);
-    if (length < 4) throw new RangeError('a message is shorter than its header');
-    const start = this.offset;
-    const bytes = this.take(typeBytes + length);
-    if (bytes === null) return null;
-    const type = bytes.toString('latin1', 0, typeBytes);
-    return new Message(type, bytes.subarray(typeBytes + 4), start, this.offset);
-  }
-
-  /** Returns the next `count` bytes, or null until there are that many. */
-  take(count: number): Buffer | null {
-    const bytes = this.peek(count);
-    if (bytes === null) return null;
-    if (bytes.length === count) this.chunks.shift();
-    else this.chunks[0] = bytes.subarray(count);
-    this.length -= count;
-    this.offset += count;
-    return bytes.subarray(0, count);
-  }
-
-  /** Returns the first chunk, after making it at least `count` bytes long. */
-  private peek(count: number): Buffer | null {
-    if (this.length < count) return null;
-    if ((this.chunks[0] as Buffer).length < count) this.chunks = [Buffer.concat(this.chunks)];
-    return this.chunks[0] as Buffer;
   }
 }
 

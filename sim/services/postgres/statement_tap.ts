@@ -12,10 +12,11 @@
  * CommandComplete. After an error, the server skips the rest of the batch. Password messages are never decoded.
  * If the bytes violate the protocol, the tap stops.
  */
+import { PostgresDecoder } from '../../protocols/postgres.ts';
 import type { PendingStatement, SqlSession } from '../../run/machines/sql.ts';
 import { type ByteRange, type SqlError, sqlRowsMax } from '../../trace/sql.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
-import { type Column, type Message, MessageReader, protocolVersion, TypeOid } from './protocol.ts';
+import { type Column, Message, protocolVersion, TypeOid } from './protocol.ts';
 import { withParameters } from './sql_text.ts';
 
 /** A prepared statement. The server describes its types only if the client asks, and often only once. */
@@ -66,15 +67,13 @@ const portalOf = (text: string): Portal => ({
 export class StatementTap implements ConnectionTap {
   private readonly session: SqlSession;
   private readonly onBackend: (pid: number) => void;
-  private readonly requests = new MessageReader();
-  private readonly responses = new MessageReader();
+  private readonly requests = new PostgresDecoder();
+  private readonly responses = new PostgresDecoder();
   private readonly prepared = new Map<string, Prepared>();
   private readonly portals = new Map<string, Portal>();
   /** The batches without a complete response, oldest first. The last is the one that the client is sending. */
   private readonly batches: Batch[] = [{ executions: [], described: [], completed: 0 }];
   private state: 'starting' | 'started' | 'stopped' = 'starting';
-  /** The server declines each request for encryption with a single byte. */
-  private declines = 0;
   /** The stream offsets at which the next statement and the next result start. */
   private requestStart = 0;
   private responseStart = 0;
@@ -86,20 +85,11 @@ export class StatementTap implements ConnectionTap {
   }
 
   onWrite(bytes: Uint8Array): void {
-    this.decode(this.requests, bytes, () => {
-      const message = this.requests.next(this.state === 'started');
-      if (message !== null) this.onRequest(message);
-      return message !== null;
-    });
+    this.decode(this.requests, bytes, (message) => this.onRequest(message));
   }
 
   onRead(bytes: Uint8Array): void {
-    this.decode(this.responses, bytes, () => {
-      for (; this.declines > 0; this.declines--) if (this.responses.take(1) === null) return false;
-      const message = this.responses.next();
-      if (message !== null) this.onResponse(message, this.batches[0] as Batch);
-      return message !== null;
-    });
+    this.decode(this.responses, bytes, (message) => this.onResponse(message, this.batches[0] as Batch));
   }
 
   onClose(): void {
@@ -111,11 +101,17 @@ export class StatementTap implements ConnectionTap {
         else this.finish(each);
   }
 
-  private decode(reader: MessageReader, bytes: Uint8Array, step: () => boolean): void {
+  private decode(decoder: PostgresDecoder, bytes: Uint8Array, onMessage: (message: Message) => void): void {
     if (this.state === 'stopped') return;
-    reader.push(bytes);
+    decoder.push(bytes);
     try {
-      while (step());
+      for (;;) {
+        this.requests.hasType = this.state === 'started';
+        const frame = decoder.next();
+        if (frame === 'incomplete') return;
+        if (frame === 'malformed') return this.onClose();
+        onMessage(new Message(frame));
+      }
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       this.onClose();
@@ -165,7 +161,7 @@ export class StatementTap implements ConnectionTap {
   private onStartup(message: Message, batch: Batch): void {
     const code = message.int32();
     if (code >> 16 !== protocolVersion >> 16) {
-      if (code !== cancelRequestCode) this.declines++;
+      if (code !== cancelRequestCode) this.responses.bytesToSkip++;
       else this.execute(batch, portalOf('cancel the running statement'), message, true);
       return;
     }

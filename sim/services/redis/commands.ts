@@ -2,16 +2,9 @@
  * Records a program's Redis commands in the trace. Each is an operation on that program's lane, like an HTTP
  * call, from the write that completes the command to the read that completes its reply.
  */
-import { fromBytes } from '../../../core/base/bytes.ts';
 import { abridge } from '../../explain/action.ts';
-import {
-  describeCommand,
-  describeResp,
-  isRespError,
-  readResp,
-  type RespFrame,
-  RespPairing,
-} from '../../explain/resp.ts';
+import { describeCommand, describeResp } from '../../explain/resp.ts';
+import { isRespError, RespDecoder, RespPairing } from '../../protocols/resp.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { RecordedCall } from '../../run/world/recorder.ts';
 import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
@@ -19,21 +12,6 @@ import type { SocketAddress } from '../../world/ports.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 
 const descriptionLengthMax = 200;
-
-/** Splits one direction of a connection into values. */
-export class RespReader {
-  private unread = '';
-
-  /** Returns the values that these bytes complete. */
-  read(bytes: Uint8Array): RespFrame[] {
-    const text = this.unread + fromBytes(bytes);
-    const frames: RespFrame[] = [];
-    let at = 0;
-    for (let frame; (frame = readResp(text, at)) !== undefined; at = frame.end) frames.push(frame);
-    this.unread = text.slice(at);
-    return frames;
-  }
-}
 
 interface PendingCommand {
   /** Its `invoke` event. */
@@ -45,8 +23,8 @@ interface PendingCommand {
 export class CommandTap implements ConnectionTap {
   private readonly client: ProcessHost;
   private readonly port: SocketAddress['port'];
-  private readonly commands = new RespReader();
-  private readonly replies = new RespReader();
+  private readonly commands = new RespDecoder();
+  private readonly replies = new RespDecoder();
   private readonly pairing = new RespPairing<PendingCommand>();
 
   constructor(client: ProcessHost, port: SocketAddress['port']) {
@@ -57,7 +35,7 @@ export class CommandTap implements ConnectionTap {
   onWrite(bytes: Uint8Array): void {
     const { world, machine } = this.client;
     const { trace, recorder } = world;
-    for (const { value } of this.commands.read(bytes)) {
+    for (const { value } of this.commands.push(bytes)) {
       const description = abridge(describeCommand(value), descriptionLengthMax);
       const event = trace.add(
         Kind.invoke,
@@ -75,7 +53,7 @@ export class CommandTap implements ConnectionTap {
   }
 
   onRead(bytes: Uint8Array): void {
-    for (const reply of this.replies.read(bytes)) {
+    for (const reply of this.replies.push(bytes)) {
       const command = this.pairing.take(reply);
       if (command !== undefined)
         this.end(command, isRespError(reply.value) ? 'fail' : 'ok', describeResp(reply.value));

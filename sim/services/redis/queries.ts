@@ -2,9 +2,8 @@
 import * as z from 'zod';
 import { type ByteString, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
 import { checkInput, UsageError } from '../../base/input.ts';
-import { isRespError, isRespList, type RespValue } from '../../explain/resp.ts';
+import { isRespError, isRespList, RespDecoder, type RespValue } from '../../protocols/resp.ts';
 import { BlockingConnection } from '../../runtimes/posix/posix.ts';
-import { RespReader } from './commands.ts';
 import { serverPort } from './config.ts';
 import { type Deployment, isServing } from './deployment.ts';
 
@@ -66,11 +65,11 @@ export function stateOf(name: string, deployment: Deployment, password: string |
 function send(api: string, connection: BlockingConnection, words: readonly (string | number)[]): RedisReply {
   const encoded = words.map((word) => fromText(String(word))).map((word) => `$${word.length}\r\n${word}\r\n`);
   connection.write(toBytes(`*${words.length}\r\n${encoded.join('')}` as ByteString));
-  const reader = new RespReader();
+  const replies = new RespDecoder();
   for (;;) {
     const bytes = connection.read();
     if (bytes === null) throw new Error(`${api}: ${words[0]} got no reply`);
-    const [reply] = reader.read(bytes);
+    const [reply] = replies.push(bytes);
     if (reply !== undefined) return decode(api, reply.value);
   }
 }

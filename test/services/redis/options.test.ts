@@ -1,7 +1,8 @@
 /** Tests the parts of `redis()` that need no engine: its options, and the tracing of its protocol. */
 import { expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
-import { describeCommand, readResp, RespPairing, type RespFrame } from '../../../sim/explain/resp.ts';
+import { describeCommand } from '../../../sim/explain/resp.ts';
+import { RespDecoder, RespPairing } from '../../../sim/protocols/resp.ts';
 import {
   type RedisOptions,
   sentinelConfig,
@@ -76,7 +77,8 @@ it.each([
     ...[1, 0].map((count) => confirmation('unsubscribe', count)),
     list,
   ];
-  expect(replies.map((reply) => pairing.take(readResp(reply, 0) as RespFrame) ?? '-').join(' ')).toBe(
+  const frames = [...new RespDecoder().push(Buffer.from(replies.join('')))];
+  expect(frames.map((frame) => pairing.take(frame) ?? '-').join(' ')).toBe(
     'LRANGE SUBSCRIBE - - PING UNSUBSCRIBE - LRANGE',
   );
 });

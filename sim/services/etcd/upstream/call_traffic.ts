@@ -5,18 +5,13 @@
  * Only the headers of HTTP/2 frames are read (RFC 9113, section 4.1). Each side ends a unary call with the flag
  * END_STREAM: the client on its DATA, and the member on its trailers.
  */
-import { ByteFeed, type FrameReader } from '../../../../core/raft/peer_streams.ts';
+import { FrameFlag, FrameType, Http2Decoder } from '../../../protocols/http2.ts';
 import type { CarriedMessage, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
 
 /** A call. Its HTTP/2 stream id is 0 until it is sent. */
 interface Call {
   readonly id: number;
 }
-
-const prefaceBytes = 24;
-const frameHeaderBytes = 9;
-const headersFrame = 1;
-const endStreamFlag = 1;
 
 /** The calls of all clients. */
 export class CallTraffic {
@@ -40,27 +35,19 @@ export class CallTraffic {
 class CallConnection {
   /** The calls that have not been answered. */
   readonly operations = new Map<Call, number>();
-  private readonly found: CarriedMessage[] = [];
-  private readonly requests = new ByteFeed(this.readFrames(false));
-  private readonly responses = new ByteFeed(this.readFrames(true));
+  private readonly requests = new Http2Decoder('client');
+  private readonly responses = new Http2Decoder('server');
 
   push(isResponse: boolean, bytes: Uint8Array): CarriedMessage[] | undefined {
-    (isResponse ? this.responses : this.requests).push(bytes);
-    return this.found.length === 0 ? undefined : this.found.splice(0);
-  }
-
-  private *readFrames(isResponse: boolean): FrameReader {
-    if (!isResponse) yield prefaceBytes;
-    for (;;) {
-      const { buffer, byteOffset } = yield frameHeaderBytes;
-      const header = new DataView(buffer, byteOffset);
-      yield header.getUint32(0) >>> 8;
-      if (header.getUint8(3) > headersFrame || (header.getUint8(4) & endStreamFlag) === 0) continue;
+    const found: CarriedMessage[] = [];
+    for (const { type, flags, stream } of (isResponse ? this.responses : this.requests).push(bytes)) {
+      if (type > FrameType.headers || (flags & FrameFlag.endStream) === 0) continue;
       for (const [call, operation] of this.operations) {
-        if (call.id !== header.getUint32(5)) continue;
-        this.found.push({ operation, isResponse });
+        if (call.id !== stream) continue;
+        found.push({ operation, isResponse });
         if (isResponse) this.operations.delete(call);
       }
     }
+    return found.length === 0 ? undefined : found;
   }
 }

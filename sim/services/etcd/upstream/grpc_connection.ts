@@ -9,6 +9,15 @@
  * effect.
  */
 import HPACK from 'hpack';
+import { GrpcDecoder } from '../../../protocols/grpc.ts';
+import {
+  FrameFlag,
+  frameHeaderBytes,
+  FrameType,
+  Http2Decoder,
+  type Http2Frame,
+  http2Preface,
+} from '../../../protocols/http2.ts';
 import type { TcpSocket } from '../../../world/tcp_socket.ts';
 import { TcpStream } from '../../../world/tcp_stream.ts';
 
@@ -24,18 +33,12 @@ export interface CallHandler {
   onEnd(end: CallEnd): void;
 }
 
-const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-const Frame = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, window: 8, continuation: 9 };
-const Flag = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 };
 const ErrorCode = { refusedStream: 7, cancel: 8 };
 const initialWindowSetting = 4;
-const frameHeaderBytes = 9;
 const frameBytesMax = 16_384;
 const initialWindowBytes = 65_535;
 /** The connection's receive window is this large, so that a call that is not read cannot block the others. */
 const connectionWindowBytes = 1 << 30;
-/** A gRPC message starts with a compression flag and its length. */
-const messageHeaderBytes = 5;
 const noBytes: Buffer = Buffer.alloc(0);
 
 function uint32(value: number): Buffer {
@@ -51,7 +54,9 @@ export class GrpcCall {
   unsent = noBytes;
   endsAfterUnsent = false;
   sendWindow = 0;
-  unread = noBytes;
+  readonly decoder = new GrpcDecoder();
+  /** The messages that the handler has not accepted yet. */
+  readonly unread: Uint8Array[] = [];
   /** The received bytes for which the server has not been given new window. */
   unacknowledgedBytes = 0;
   /** How many more messages the handler accepts. */
@@ -77,7 +82,7 @@ export class GrpcConnection {
   private nextId = 1;
   /** The received bytes for which the connection's window has not been renewed. */
   private unacknowledgedBytes = 0;
-  private input = noBytes;
+  private readonly frames = new Http2Decoder('server');
   private output: Buffer[] = [];
   private headerBlock = { bytes: noBytes, endsStream: false };
   private sendWindow = initialWindowBytes;
@@ -90,9 +95,9 @@ export class GrpcConnection {
       onData: (bytes) => (bytes === null ? this.close() : this.onData(bytes)),
       onError: () => this.close(),
     });
-    this.output.push(preface);
-    this.queueFrame(Frame.settings, 0, 0, noBytes);
-    this.queueFrame(Frame.window, 0, 0, uint32(connectionWindowBytes));
+    this.output.push(Buffer.from(http2Preface));
+    this.queueFrame(FrameType.settings, 0, 0, noBytes);
+    this.queueFrame(FrameType.window, 0, 0, uint32(connectionWindowBytes));
     this.flush();
   }
 
@@ -157,7 +162,7 @@ export class GrpcConnection {
   /** Ends a call without notifying its handler. */
   cancel(call: GrpcCall): void {
     if (!this.calls.delete(call) || call.id === 0) return;
-    this.queueFrame(Frame.reset, 0, call.id, uint32(ErrorCode.cancel));
+    this.queueFrame(FrameType.reset, 0, call.id, uint32(ErrorCode.cancel));
     this.flush();
   }
 
@@ -192,7 +197,12 @@ export class GrpcConnection {
         const length = Math.min(call.unsent.length, call.sendWindow, this.sendWindow, frameBytesMax);
         if (length <= 0) break;
         const isLast = call.endsAfterUnsent && length === call.unsent.length;
-        this.queueFrame(Frame.data, isLast ? Flag.endStream : 0, call.id, call.unsent.subarray(0, length));
+        this.queueFrame(
+          FrameType.data,
+          isLast ? FrameFlag.endStream : 0,
+          call.id,
+          call.unsent.subarray(0, length),
+        );
         call.unsent = call.unsent.subarray(length);
         call.sendWindow -= length;
         this.sendWindow -= length;
@@ -205,50 +215,43 @@ export class GrpcConnection {
     call.id = this.nextId;
     call.sendWindow = this.initialSendWindow;
     this.nextId += 2;
-    this.queueFrame(Frame.headers, Flag.endHeaders, call.id, this.hpack.encode(call.fields));
+    this.queueFrame(FrameType.headers, FrameFlag.endHeaders, call.id, this.hpack.encode(call.fields));
   }
 
   // --- Receiving
 
   private onData(bytes: Uint8Array): void {
-    this.input = Buffer.concat([this.input, bytes]);
-    while (this.state !== 'closed' && this.input.length >= frameHeaderBytes) {
-      const { input } = this;
-      const end = frameHeaderBytes + input.readUIntBE(0, 3);
-      if (input.length < end) break;
-      this.input = input.subarray(end);
-      const payload = input.subarray(frameHeaderBytes, end);
-      this.onFrame(input.readUInt8(3), input.readUInt8(4), input.readUInt32BE(5), payload);
-    }
+    for (const frame of this.frames.push(bytes)) if (this.state !== 'closed') this.onFrame(frame);
     this.flush();
   }
 
-  private onFrame(type: number, flags: number, id: number, payload: Buffer): void {
+  private onFrame({ type, flags, stream: id, content, payloadBytes }: Http2Frame): void {
     const call = id === 0 ? undefined : [...this.calls].find((each) => each.id === id);
-    const unpadded = (): Buffer =>
-      (flags & Flag.padded) === 0 ? payload : payload.subarray(1, payload.length - payload.readUInt8(0));
+    const payload = Buffer.from(content.buffer, content.byteOffset, content.length);
     switch (type) {
-      case Frame.data:
-        this.renewWindow(payload.length);
+      case FrameType.data:
+        this.renewWindow(payloadBytes);
         if (call === undefined) return;
-        call.unread = Buffer.concat([call.unread, unpadded()]);
-        call.unacknowledgedBytes += payload.length;
+        call.unread.push(...call.decoder.push(content));
+        call.unacknowledgedBytes += payloadBytes;
         return this.deliver(call);
-      case Frame.headers:
-        this.headerBlock = { bytes: noBytes, endsStream: (flags & Flag.endStream) !== 0 };
-        return this.onHeaderFragment(call, flags, unpadded().subarray((flags & Flag.priority) === 0 ? 0 : 5));
-      case Frame.continuation:
+      case FrameType.headers:
+        this.headerBlock = { bytes: noBytes, endsStream: (flags & FrameFlag.endStream) !== 0 };
         return this.onHeaderFragment(call, flags, payload);
-      case Frame.reset:
+      case FrameType.continuation:
+        return this.onHeaderFragment(call, flags, payload);
+      case FrameType.reset:
         if (call === undefined || call.end !== null) return;
         return this.endCall(call, payload.readUInt32BE(0) === ErrorCode.refusedStream ? 'unsent' : 'lost');
-      case Frame.settings:
-        return (flags & Flag.ack) === 0 ? this.onSettings(payload) : undefined;
-      case Frame.ping:
-        return (flags & Flag.ack) === 0 ? this.queueFrame(Frame.ping, Flag.ack, 0, payload) : undefined;
-      case Frame.goAway:
+      case FrameType.settings:
+        return (flags & FrameFlag.ack) === 0 ? this.onSettings(payload) : undefined;
+      case FrameType.ping:
+        return (flags & FrameFlag.ack) === 0
+          ? this.queueFrame(FrameType.ping, FrameFlag.ack, 0, payload)
+          : undefined;
+      case FrameType.goAway:
         return this.onGoAway(payload.readUInt32BE(0));
-      case Frame.window:
+      case FrameType.window:
         if (id === 0) this.sendWindow += payload.readUInt32BE(0);
         else if (call !== undefined) call.sendWindow += payload.readUInt32BE(0);
     }
@@ -257,7 +260,7 @@ export class GrpcConnection {
   private renewWindow(receivedBytes: number): void {
     this.unacknowledgedBytes += receivedBytes;
     if (this.unacknowledgedBytes < connectionWindowBytes / 2) return;
-    this.queueFrame(Frame.window, 0, 0, uint32(this.unacknowledgedBytes));
+    this.queueFrame(FrameType.window, 0, 0, uint32(this.unacknowledgedBytes));
     this.unacknowledgedBytes = 0;
   }
 
@@ -268,7 +271,7 @@ export class GrpcConnection {
       this.initialSendWindow += change;
       for (const call of this.calls) call.sendWindow += change;
     }
-    this.queueFrame(Frame.settings, Flag.ack, 0, noBytes);
+    this.queueFrame(FrameType.settings, FrameFlag.ack, 0, noBytes);
     if (this.state === 'connecting') this.state = 'ready';
   }
 
@@ -282,7 +285,7 @@ export class GrpcConnection {
   private onHeaderFragment(call: GrpcCall | undefined, flags: number, fragment: Buffer): void {
     const { headerBlock } = this;
     headerBlock.bytes = Buffer.concat([headerBlock.bytes, fragment]);
-    if ((flags & Flag.endHeaders) === 0) return;
+    if ((flags & FrameFlag.endHeaders) === 0) return;
     const fields = new Map(this.hpack.decode(headerBlock.bytes));
     if (call === undefined || !headerBlock.endsStream) return;
     const code = fields.get('grpc-status');
@@ -294,18 +297,14 @@ export class GrpcConnection {
   }
 
   private deliver(call: GrpcCall): void {
-    while (this.calls.has(call) && call.unread.length >= messageHeaderBytes) {
-      const { unread } = call;
-      const end = messageHeaderBytes + unread.readUInt32BE(1);
-      if (unread.length < end) break;
+    while (this.calls.has(call) && call.unread.length > 0) {
       if (call.credit === 0) return;
       call.credit--;
-      call.unread = unread.subarray(end);
-      call.handler.onMessage(new Uint8Array(unread.subarray(messageHeaderBytes, end)));
+      call.handler.onMessage(call.unread.shift() as Uint8Array);
     }
     if (call.end !== null) return this.endCall(call, call.end);
     if (!this.calls.has(call) || call.unacknowledgedBytes < frameBytesMax) return;
-    this.queueFrame(Frame.window, 0, call.id, uint32(call.unacknowledgedBytes));
+    this.queueFrame(FrameType.window, 0, call.id, uint32(call.unacknowledgedBytes));
     call.unacknowledgedBytes = 0;
   }
 }

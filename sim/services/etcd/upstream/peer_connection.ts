@@ -9,7 +9,7 @@
  * Other requests, such as probes and forwarded lease renewals, carry no Raft message. A direction that cannot be
  * parsed, such as one with TLS, is ignored from there on.
  */
-import { concatBytes, fromBytes } from '../../../../core/base/bytes.ts';
+import { concatBytes } from '../../../../core/base/bytes.ts';
 import { type NodeId, NodeIdTable, noNode } from '../../../../core/base/ids.ts';
 import { ProtobufError } from '../../../../core/base/protobuf.ts';
 import type { Message } from '../../../../core/raft/message.ts';
@@ -21,6 +21,7 @@ import {
   readFramedMessage,
   readMessages,
 } from '../../../../core/raft/peer_streams.ts';
+import { HttpDecoder } from '../../../protocols/http1.ts';
 
 /** A Raft message on the wire. The `from` and `to` of an append may be `noNode`. */
 export interface PeerMessage {
@@ -39,27 +40,49 @@ export class SeenIds extends NodeIdTable {
   }
 }
 
+/** The consumer of one request's or response's body. */
+interface BodyReader {
+  push(part: Uint8Array): unknown;
+  end?(): void;
+}
+
+interface Direction {
+  readonly decoder: HttpDecoder;
+  /** Null if the current body carries no Raft message. */
+  body: BodyReader | null;
+}
+
 /** The two directions of one connection. */
 export class PeerConnection {
   private readonly ids: SeenIds;
-  /** The first lines of the requests whose response has not begun. */
+  /** The methods and targets of the requests whose response has not begun. */
   private readonly unanswered: string[] = [];
-  private readonly feeds: Record<'client' | 'server', ByteFeed | null>;
+  private readonly directions: Record<'client' | 'server', Direction | null> = {
+    client: { decoder: new HttpDecoder('request'), body: null },
+    server: { decoder: new HttpDecoder('response'), body: null },
+  };
   private found: PeerMessage[] = [];
 
   constructor(ids: SeenIds) {
     this.ids = ids;
-    this.feeds = { client: new ByteFeed(this.readRequests()), server: new ByteFeed(this.readResponses()) };
   }
 
   /** Takes the next bytes that one side has sent, and returns the messages that end in them. */
   push(sender: 'client' | 'server', bytes: Uint8Array): readonly PeerMessage[] {
+    const direction = this.directions[sender];
+    if (direction === null) return [];
     this.found = [];
     try {
-      this.feeds[sender]?.push(bytes);
+      for (const part of direction.decoder.push(bytes)) {
+        if (part.kind === 'head')
+          direction.body =
+            sender === 'client' ? this.beginRequest(part.title) : this.beginResponse(part.status);
+        else if (part.kind === 'body') direction.body?.push(part.bytes);
+        else if (part.kind === 'end') direction.body?.end?.();
+      }
     } catch (error) {
       if (!(error instanceof ProtobufError || error instanceof RangeError)) throw error;
-      this.feeds[sender] = null;
+      this.directions[sender] = null;
     }
     return this.found;
   }
@@ -68,21 +91,19 @@ export class PeerConnection {
     if (message !== null) this.found.push({ message, snapshotBytes });
   };
 
-  private *readRequests(): FrameReader {
-    for (;;) {
-      const head = yield* readHead();
-      this.unanswered.push(head.firstLine);
-      if (head.firstLine.startsWith('POST /raft ')) {
-        const parts: Uint8Array[] = [];
-        yield* readBody(head, (part) => parts.push(part));
-        this.add(decodePeerMessage(concatBytes(parts), this.ids));
-      } else if (head.firstLine.startsWith('POST /raft/snapshot ')) yield* this.readSnapshot(head);
-      else yield* readBody(head, () => undefined);
-    }
+  private beginRequest(request: string): BodyReader | null {
+    this.unanswered.push(request);
+    if (request === 'POST /raft/snapshot') return this.snapshotReader();
+    if (request !== 'POST /raft') return null;
+    const parts: Uint8Array[] = [];
+    return {
+      push: (part) => parts.push(part),
+      end: () => this.add(decodePeerMessage(concatBytes(parts), this.ids)),
+    };
   }
 
   /** The receiver gives the message to Raft only once it has the whole database. */
-  private *readSnapshot(head: HttpHead): FrameReader {
+  private snapshotReader(): BodyReader {
     const { ids } = this;
     let message: Message | null = null;
     const feed = new ByteFeed(
@@ -91,69 +112,21 @@ export class PeerConnection {
       })(),
     );
     let size = 0;
-    yield* readBody(head, (part) => {
-      size += part.length;
-      if (message === null) feed.push(part);
-    });
-    this.add(message, size);
+    return {
+      push(part) {
+        size += part.length;
+        if (message === null) feed.push(part);
+      },
+      end: () => this.add(message, size),
+    };
   }
 
-  private *readResponses(): FrameReader {
-    for (;;) {
-      const head = yield* readHead();
-      const request = this.unanswered.shift() ?? '';
-      const reader = head.firstLine.startsWith('HTTP/1.1 200 ') ? this.streamReader(request) : null;
-      const feed = reader && new ByteFeed(reader);
-      yield* readBody(head, (part) => feed?.push(part));
-    }
-  }
-
-  private streamReader(request: string): FrameReader | null {
-    if (request.startsWith('GET /raft/stream/message/')) return readMessages(this.ids, this.add);
+  private beginResponse(status: number): BodyReader | null {
+    const request = this.unanswered.shift() ?? '';
+    if (status !== 200) return null;
+    if (request.startsWith('GET /raft/stream/message/'))
+      return new ByteFeed(readMessages(this.ids, this.add));
     if (!request.startsWith('GET /raft/stream/msgapp/')) return null;
-    return readAppends(this.ids, { local: noNode, remote: noNode }, this.add);
-  }
-}
-
-// --- HTTP/1.1 (RFC 9112), as far as Go's net/http uses it between members
-
-interface HttpHead {
-  readonly firstLine: string;
-  /** The body's size in bytes, unless it is chunked. */
-  readonly length: number | 'chunked';
-}
-
-const lineBytesMax = 8192;
-const newline = 10;
-
-function* readLine(): Generator<number, string, Uint8Array> {
-  let line = '';
-  for (let byte = yield 1; byte[0] !== newline; byte = yield 1) {
-    line += fromBytes(byte);
-    if (line.length > lineBytesMax) throw new RangeError('expected the end of a line');
-  }
-  return line.trimEnd();
-}
-
-function* readHead(): Generator<number, HttpHead, Uint8Array> {
-  const firstLine = yield* readLine();
-  if (!firstLine.includes('HTTP/1.')) throw new RangeError('expected an HTTP message');
-  let length: HttpHead['length'] = 0;
-  for (let line = yield* readLine(); line !== ''; line = yield* readLine()) {
-    if (/^transfer-encoding: *chunked$/i.test(line)) length = 'chunked';
-    else if (/^content-length: *\d+$/i.test(line)) length = Number(line.slice(line.indexOf(':') + 1));
-  }
-  return { firstLine, length };
-}
-
-function* readBody({ length }: HttpHead, onPart: (part: Uint8Array) => unknown): FrameReader {
-  if (length !== 'chunked') return void onPart(yield length);
-  for (;;) {
-    const size = Number.parseInt(yield* readLine(), 16);
-    if (!(size >= 0)) throw new RangeError('expected the size of a chunk');
-    onPart(yield size);
-    // After the last chunk, which is empty, this is the end of the empty list of trailers.
-    yield* readLine();
-    if (size === 0) return;
+    return new ByteFeed(readAppends(this.ids, { local: noNode, remote: noNode }, this.add));
   }
 }

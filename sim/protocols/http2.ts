@@ -1,0 +1,74 @@
+/**
+ * The frames of HTTP/2 (RFC 9113, section 4.1). The client sends a fixed preface before its first frame.
+ *
+ *     length, 3 bytes | type | flags | stream, 4 bytes | payload
+ *
+ * The length field limits a frame to 16 MiB. The decoder keeps no state of streams, settings or header
+ * compression, and skips the preface unchecked. So no input is malformed.
+ */
+import { Decoder, readBigEndian } from './decoder.ts';
+
+/** The client's first bytes (section 3.4). */
+export const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+/** The size of a frame without its payload. */
+export const frameHeaderBytes = 9;
+/** The types of frames (section 6). */
+export const FrameType = {
+  data: 0,
+  headers: 1,
+  reset: 3,
+  settings: 4,
+  ping: 6,
+  goAway: 7,
+  window: 8,
+  continuation: 9,
+} as const;
+/** The bits of a frame's flags. Their meaning depends on its type. */
+export const FrameFlag = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 } as const;
+
+const priorityBytes = 5;
+
+/** A frame, from the offset `start` up to `end`. */
+export interface Http2Frame {
+  readonly type: number;
+  readonly flags: number;
+  readonly stream: number;
+  /** The payload without the padding and priority of DATA and HEADERS. Empty if those do not fit in it. */
+  readonly content: Uint8Array;
+  /** The size of the whole payload, which is what flow control counts. */
+  readonly payloadBytes: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+function contentOf(type: number, flags: number, payload: Uint8Array): Uint8Array {
+  if (type !== FrameType.data && type !== FrameType.headers) return payload;
+  const isPadded = (flags & FrameFlag.padded) !== 0;
+  const hasPriority = type === FrameType.headers && (flags & FrameFlag.priority) !== 0;
+  const end = payload.length - (isPadded ? (payload[0] ?? 0) : 0);
+  return payload.subarray((isPadded ? 1 : 0) + (hasPriority ? priorityBytes : 0), Math.max(0, end));
+}
+
+/** Decodes the frames that one side of a connection sends. */
+export class Http2Decoder extends Decoder<Http2Frame> {
+  private readonly sender: 'client' | 'server';
+
+  constructor(sender: 'client' | 'server', offset = 0) {
+    super(offset);
+    this.sender = sender;
+  }
+
+  protected *decode(): Generator<Http2Frame | 'incomplete', void, void> {
+    if (this.sender === 'client') yield* this.read(http2Preface.length);
+    for (;;) {
+      const start = this.offset;
+      const header = yield* this.read(frameHeaderBytes);
+      const payload = yield* this.read(readBigEndian(header, 0, 3));
+      const [type, flags] = [header[3] as number, header[4] as number];
+      // The highest bit is reserved, and a receiver must ignore it.
+      const stream = readBigEndian(header, 5, 4) & 0x7fff_ffff;
+      const content = contentOf(type, flags, payload);
+      yield { type, flags, stream, content, payloadBytes: payload.length, start, end: this.offset };
+    }
+  }
+}
