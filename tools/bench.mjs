@@ -1,13 +1,83 @@
-// `npm run bench [-- SUITES] [-- --out FILE]`: runs the benchmark, bundled in the same way as the CLI.
-// `bugs` and `verdict` as the first argument run the benchmark in the directory of that name instead.
+// `npm run bench -- NAME [OPTIONS]`: builds what one benchmark needs, and runs it.
+import { join } from 'node:path';
 import { build } from './build_targets.mjs';
-import { root, run } from './setup.mjs';
+import { fail, root, run } from './setup.mjs';
 
-const [first, ...rest] = process.argv.slice(2);
-if (first === 'bugs' || first === 'verdict') {
-  await build('program', 'report');
-  run(process.execPath, [`${root}/tools/${first}/main.mjs`, ...rest], { cwd: process.cwd() });
-} else {
-  await build('bench');
-  run(process.execPath, [`${root}/dist/bench/main.js`, ...process.argv.slice(2)], { cwd: process.cwd() });
+/** The suites of test/bench/main.ts, which are bundled in the same way as the CLI. */
+const suite = { targets: ['bench'], entry: 'dist/bench/main.js', takesName: true };
+const compiled = ['modules', 'program', 'viewer'];
+
+/**
+ * The benchmarks, by name:
+ *
+ *     purpose     its line in the usage text
+ *     targets     the targets of build_targets.mjs to build first
+ *     entry       the script that receives the options
+ *     takesName   whether that script also receives the benchmark's name, as its first argument
+ */
+const benchmarks = {
+  sim: { purpose: 'speed and memory of the simulator', ...suite },
+  raft: { purpose: 'throughput of Raft alone', ...suite },
+  wal: { purpose: 'speed of the write-ahead log', ...suite },
+  backend: { purpose: 'speed of the B+ tree backend', ...suite },
+  storage: { purpose: "a member's startup time and database size", ...suite },
+  mvcc: { purpose: 'speed of the multi-version key-value store', ...suite },
+  server: { purpose: 'throughput of one member, without gRPC', ...suite },
+  watch: { purpose: 'speed of watch delivery', ...suite },
+  checkers: { purpose: 'speed of the history checkers, including porcupine and elle', ...suite },
+  porcupine: { purpose: 'the linearizability checker against Porcupine', ...suite },
+  elle: { purpose: 'speed of the transaction checker', ...suite },
+  sizes: { purpose: 'sizes of the package and the viewer', ...suite },
+  suites: { purpose: 'all of the above, or the ones that you name', ...suite, takesName: false },
+  real: { purpose: '`detcd serve` against a real etcd', targets: compiled, entry: 'dist/test/bench/real.js' },
+  page: {
+    purpose: 'loading and frame times of the viewer in a browser',
+    targets: compiled,
+    entry: 'dist/test/browser/bench_page.js',
+  },
+  fleet: {
+    purpose: "cost of the fleet's queue and database",
+    targets: compiled,
+    entry: 'dist/test/fleet/bench.js',
+  },
+  bugs: {
+    purpose: 'seeds until the default faults expose each buggy program',
+    targets: ['program', 'report'],
+    entry: 'tools/bugs/main.mjs',
+  },
+  hunt: {
+    purpose: "runs until a random search finds each of etcd's known bugs; updates the record",
+    targets: ['program'],
+    entry: 'tools/hunt.mjs',
+  },
+  mutants: {
+    purpose: 'share of the mutants of core that a swarm finds',
+    targets: compiled,
+    entry: 'dist/test/mutants/main.js',
+  },
+  verdict: {
+    purpose: 'time to a verdict, optionally against another commit',
+    targets: ['program', 'report'],
+    entry: 'tools/verdict/main.mjs',
+  },
+};
+
+const usage = `usage: npm run bench -- NAME [OPTIONS]
+
+${Object.entries(benchmarks)
+  .map(([name, { purpose }]) => `  ${name.padEnd(11)}${purpose}`)
+  .join('\n')}
+
+\`npm run bench -- NAME --help\` lists the options of a benchmark.`;
+
+const [name, ...options] = process.argv.slice(2);
+if (name === '--help') {
+  process.stdout.write(`${usage}\n`);
+  process.exit(0);
 }
+if (name === undefined) fail(usage);
+const benchmark = Object.hasOwn(benchmarks, name) ? benchmarks[name] : undefined;
+if (benchmark === undefined) fail(`there is no benchmark "${name}".\n\n${usage}`);
+await build(...benchmark.targets);
+const args = benchmark.takesName ? [name, ...options] : options;
+run(process.execPath, [join(root, benchmark.entry), ...args], { cwd: process.cwd() });

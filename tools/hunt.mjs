@@ -1,9 +1,7 @@
-// `npm run hunt [-- IDS] [-- --seeds N]`: searches for the injectable bugs with random seeds, and records the
-// results for `detcd bugs` and docs/reference/known-bugs.md.
-import { build } from './build_targets.mjs';
+// `npm run bench -- hunt [IDS] [--seeds N]`: searches for the injectable bugs with random seeds, and records
+// the results for `detcd bugs` and docs/reference/known-bugs.md.
 import { bin, root, run, shell } from './setup.mjs';
 
-await build('program');
 const record = `${root}/scenarios/bugs/hunted.ts`;
 const given = process.argv.slice(2);
 const seeds = given.includes('--seeds') ? [] : ['--seeds', '2000'];

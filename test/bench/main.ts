@@ -32,13 +32,13 @@ const suites: Benches = {
 
 /**
  * The benchmarks that can be named on the command line. `porcupine` and `elle` are parts of `checkers` that
- * can also be run on their own.
+ * can also be run on their own. tools/bench.mjs lists each of them.
  */
 const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
 
-const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-targets]
-       npm run bench -- bugs [--help]
-       npm run bench -- verdict [--help]
+const usage = `usage: npm run bench -- SUITE... [--out FILE] [--require-targets]
+
+The suites are ${Object.keys(benches).join(', ')}.
 
 Prints the figures and writes them as JSON (default runs/bench.json). With --require-targets the command fails if a figure misses its target.`;
 
@@ -54,7 +54,7 @@ async function main(): Promise<number> {
   const unknown = positionals.filter((name) => benches[name] === undefined);
   if (values.help === true || unknown.length > 0) {
     process.stderr.write(
-      `${unknown.length > 0 ? `there is no benchmark "${unknown.join(' ')}"\n\n` : ''}${usage}\n`,
+      `${unknown.length > 0 ? `there is no suite "${unknown.join(' ')}"\n\n` : ''}${usage}\n`,
     );
     return unknown.length > 0 ? 2 : 0;
   }

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:real`: runs the same client against a real etcd 3.4 and `detcd serve` in turn, and reports
- * the ratios.
+ * `npm run bench -- real`: runs the same client against a real etcd 3.4 and `detcd serve` in turn, and
+ * reports the ratios.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -140,7 +140,7 @@ function median(runs: readonly Figures[]): Figures {
   return { perSecond: of('perSecond'), p50Ms: of('p50Ms'), p99Ms: of('p99Ms') };
 }
 
-const usage = `usage: npm run bench:real -- [--seconds N] [--rounds N]
+const usage = `usage: npm run bench -- real [--seconds N] [--rounds N]
 
 Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd serve\`, each a single-member cluster, on the same disk, with the same client, in turn, after 10 s of load. Prints the median of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
 

@@ -3,11 +3,20 @@ import { join } from 'node:path';
 import { runnerImport } from 'vite';
 import { root } from '../tidy/sources.ts';
 
+const usage = `usage: npm run bench -- page [EVENTS | stage]
+
+Measures the viewer with a trace of EVENTS events (default 1000000). \`stage\` measures only the playback.`;
+
 /**
- * `npm run bench:page [-- EVENTS | stage]` compares the viewer's performance with its targets. Vite loads the
+ * `npm run bench -- page [EVENTS | stage]` compares the viewer's performance with its targets. Vite loads the
  * benchmark, because it imports viewer sources that need a bundler.
  */
 async function main(): Promise<void> {
+  const [, , argument = 'stage'] = process.argv;
+  if (!/^(?:stage|[1-9]\d*)$/.test(argument)) {
+    process.stdout.write(`${usage}\n`);
+    process.exit(argument === '--help' ? 0 : 2);
+  }
   // The compiled file is in dist, one level below the repository root.
   const checkout = existsSync(join(root, 'package.json')) ? root : join(root, '..');
   await runnerImport(join(checkout, 'test', 'browser', 'page_bench.ts'), {

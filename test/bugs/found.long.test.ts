@@ -12,8 +12,8 @@ const found = hunted.findings.flatMap((finding) =>
 );
 
 /**
- * `npm run hunt` searches for the injected bugs with random seeds and stores its findings. These tests only
- * replay the stored fault schedules of the runs that found a bug.
+ * `npm run bench -- hunt` searches for the injected bugs with random seeds and stores its findings. These
+ * tests only replay the stored fault schedules of the runs that found a bug.
  */
 describe('the last hunt', () => {
   it('found most real bugs, half of them within 200 runs', () => {
@@ -30,7 +30,7 @@ describe('the last hunt', () => {
     const scenario = findScenario(run.scenario);
     if (scenario === undefined) throw new Error(`unknown scenario ${run.scenario}`);
     const bug = injectedBugs.find(({ id }) => id === run.bug);
-    if (bug === undefined) throw new Error(`unknown bug ${run.bug}: rerun npm run hunt`);
+    if (bug === undefined) throw new Error(`unknown bug ${run.bug}: rerun npm run bench -- hunt`);
     const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] });
     const { verdict } = runScenario(request).info;
     const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ id }) => id);

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:fleet [WORKERS]` measures the queue and database cost per batch. The workers are real but
+ * `npm run bench -- fleet [WORKERS]` measures the queue and database cost per batch. The workers are real but
  * their runs are stubbed. They share 20 connections, as if behind a pooler.
  */
 import { setMaxListeners } from 'node:events';
@@ -13,6 +13,10 @@ import { FleetWorker } from '../../fleet/worker.ts';
 import { startPostgres } from './postgres.ts';
 
 const [workers, measuredMs] = [Number(process.argv[2] ?? 1000), 20_000];
+if (!Number.isInteger(workers) || workers < 1) {
+  print('usage: npm run bench -- fleet [WORKERS]\n\nWORKERS is a whole number (default 1000).');
+  process.exit(process.argv[2] === '--help' ? 0 : 2);
+}
 const postgres = await startPostgres();
 const db = await Database.open({ address: postgres.url, name: 'main', creates: true, connections: 20 });
 const observer = await Database.open({ address: postgres.url, name: 'main', creates: false });

@@ -1,6 +1,6 @@
 /**
- * `npm run mutants`: mutation testing of the simulator. It measures how many mutants of core the swarm
- * detects (docs/concepts/bug-finding.md).
+ * `npm run bench -- mutants`: mutation testing of the simulator. It measures how many mutants of core the
+ * swarm detects (docs/concepts/bug-finding.md).
  *
  *     survey   runs the swarm unmutated, and records which runs each mutant would affect
  *     trial    enables one mutant in some of those runs, until a check fails
@@ -19,7 +19,7 @@ import { buildProgram, byHand, draw, type Mutant, mutatedDirectories, withSwitch
 import type { MutantRunResult, Run } from './runner.ts';
 
 const positive = integer(1, 100_000);
-const commandLine = new CliCommand('npm run mutants --')
+const commandLine = new CliCommand('npm run bench -- mutants')
   .description('Mutates core, and reports which mutants the swarm finds.')
   .argument('[FILTER...]', 'only directories or hand-made mutants with one of these in their path or name')
   .option('--by-hand', 'the mutants of test/mutants/by_hand.json instead of a sample')

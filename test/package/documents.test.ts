@@ -138,7 +138,8 @@ const instancesOf = (path: string): Command[] => {
 
 async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
   const line = shortened(command);
-  const script = /^npm (?:run )?(\S+)/.exec(line)?.[1];
+  // A tier runs only some of the benchmarks, so each counts as a script of its own.
+  const script = /^npm (?:run )?(bench -- \S+|\S+)/.exec(line)?.[1];
   if (command.until !== undefined) return begin(line, folder, command.until);
   if (
     script !== undefined &&

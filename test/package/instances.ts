@@ -70,16 +70,15 @@ export const scripts = `
 npm run bench -- checkers  # until linearizability: .* ms
 npm run bench -- porcupine  # until Porcupine
 npm run bench -- elle  # until transactions: .* ms
-npm run bench -- sizes
 npm run bench -- --help
-npm run bench:real  # until s a run
-npm run bench:page -- 1000  # until before the first round
+npm run bench -- real  # until s a run
+npm run bench -- page 1000  # until before the first round
 node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
-npm run mutants -- --sample 1 --seed 2 --runs 1 --tries 1
-npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
+npm run bench -- mutants --sample 1 --seed 2 --runs 1 --tries 1
+npm run bench -- mutants --by-hand vote-ignores-log-length --runs 1`;
 
 /** A script that spends most of its time waiting, so it runs concurrently with the other scripts. */
-export const waitingScript = 'npm run bench:fleet -- 2';
+export const waitingScript = 'npm run bench -- fleet 2';
 
 /** The commands of docs/concepts/real-bugs.md. */
 const realBugCommands = Object.entries({
@@ -112,7 +111,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm pack': 'installed.ts runs it',
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm run fuzz -- large': 'the fuzz tier runs every target',
-  'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
+  'npm run bench -- mutants --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install etcd3 vitest@4': 'installed.ts installs these, with others',
   'npm run format': 'takes a minute, and `npm run lint` runs it with --check',
   'npm run bench -- sim': 'takes minutes before it prints anything',

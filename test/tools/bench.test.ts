@@ -1,0 +1,37 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { root } from '../tidy/sources.ts';
+
+// The scripts run in a copy without sources, where any build would fail and leave a `dist` directory.
+const copy = mkdtempSync(join(tmpdir(), 'detcd-bench-'));
+for (const name of readdirSync(join(root, 'tools')).filter((each) => each.endsWith('.mjs')))
+  cpSync(join(root, 'tools', name), join(copy, 'tools', name));
+afterAll(() => rmSync(copy, { recursive: true }));
+
+function bench(...args: string[]) {
+  const result = spawnSync(process.execPath, ['tools/bench.mjs', ...args], { cwd: copy, encoding: 'utf8' });
+  expect(readdirSync(copy)).toEqual(['tools']);
+  return result;
+}
+
+it('npm run bench -- --help lists every benchmark, without building', () => {
+  const { status, stdout } = bench('--help');
+  const suites = readFileSync(join(root, 'test/bench/main.ts'), 'utf8').match(/\w+(?=: bench[A-Z])/g) ?? [];
+  const others = ['suites', 'real', 'page', 'fleet', 'bugs', 'hunt', 'mutants', 'verdict'];
+  expect(status).toBe(0);
+  expect(new Set(stdout.match(/(?<=^ {2})\w+(?= +\S)/gm))).toEqual(new Set([...suites, ...others]));
+});
+
+it.each([
+  [['speed'], 'there is no benchmark "speed"'],
+  [['constructor'], 'there is no benchmark "constructor"'],
+  [[], 'usage: npm run bench -- NAME'],
+])('npm run bench refuses %j without a stack trace', (args, problem) => {
+  const { status, stderr } = bench(...args);
+  expect(status).toBe(2);
+  expect(stderr).toContain(problem);
+  expect(stderr).not.toMatch(/^\s+at /m);
+});
