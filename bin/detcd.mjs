@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import module from 'node:module';
 import { fileURLToPath } from 'node:url';
 
+/** @param {string} path */
 const at = (path) => new URL(`../${path}`, import.meta.url);
 // A clone builds itself on first use. The published package is already built, and has no tools.
 const isBuilt = ['dist/stamps/quick-program', 'dist/program/main.js'].every((path) => existsSync(at(path)));
@@ -10,5 +11,7 @@ if (!isBuilt && existsSync(at('tools/build_targets.mjs')))
   await (await import('../tools/build_targets.mjs')).build('quick-program');
 // Node 22.1 and later can cache compiled code between starts. The cache is next to the program, not in a
 // shared temporary directory, where another user could replace it.
-module.enableCompileCache?.(fileURLToPath(at('dist/compile_cache')));
+/** @type {{ name: string, enableCompileCache?: (directory: string) => void }} */
+const { enableCompileCache } = module;
+enableCompileCache?.(fileURLToPath(at('dist/compile_cache')));
 await import(at('dist/program/main.js').href);

@@ -14,6 +14,8 @@ const compiled = ['modules', 'program', 'viewer'];
  *     targets     the targets of build_targets.mjs to build first
  *     entry       the script that receives the options
  *     takesName   whether that script also receives the benchmark's name, as its first argument
+ *
+ * @type {Record<string, { purpose: string, targets: string[], entry: string, takesName?: boolean }>}
  */
 const benchmarks = {
   sim: { purpose: 'speed and memory of the simulator', ...suite },

@@ -17,6 +17,12 @@ const program = { sources: [...simulator, 'cli', programConfig], outputs: ['dist
 const viewerConfig = 'viz/vite.config.ts';
 
 /**
+ * @typedef {{ label: string, sources: string[], outputs: string[], build: () => unknown }} Recipe
+ * @typedef {Partial<Record<keyof Recipe, undefined>>} NoRecipe
+ * @typedef {(Recipe | NoRecipe) & { needs?: string[], replaces?: string }} Target
+ */
+
+/**
  * The targets, by name:
  *
  *     label      names the target in the progress line
@@ -24,6 +30,8 @@ const viewerConfig = 'viz/vite.config.ts';
  *     sources    the files and directories that it is built from
  *     outputs    the files and directories that it writes, which are removed first
  *     replaces   a target with the same outputs, for which this one can stand in
+ *
+ * @type {Record<string, Target>}
  */
 const targets = {
   'quick-program': { ...program, label: 'detcd', build: () => bundle(programConfig, 'quick') },
@@ -75,10 +83,15 @@ const targets = {
   },
 };
 
+/** @param {string} path */
 const at = (path) => join(root, path);
+/** @param {string} name */
 const stampOf = (name) => at(`dist/stamps/${name}`);
 
-/** Installs the dependencies, and builds those of the named targets that are missing or stale. */
+/**
+ * Installs the dependencies, and builds those of the named targets that are missing or stale.
+ * @param {string[]} names
+ */
 export async function build(...names) {
   requireNode();
   const unknown = names.find((name) => !Object.hasOwn(targets, name));
@@ -89,7 +102,7 @@ export async function build(...names) {
   updateScenarioIndex();
   const fingerprints = removeStaleStamps();
   for (const name of new Set(names.flatMap(withNeeds))) {
-    const { label, outputs, replaces, build: buildTarget } = targets[name];
+    const { label, outputs, replaces, build: buildTarget } = /** @type {Target} */ (targets[name]);
     if (buildTarget === undefined || existsSync(stampOf(name))) continue;
     const done = announce(`building ${label} ...`);
     for (const each of [name, replaces ?? name]) rmSync(stampOf(each), { force: true });
@@ -101,9 +114,13 @@ export async function build(...names) {
   unlock();
 }
 
-const withNeeds = (name) => [...(targets[name].needs ?? []).flatMap(withNeeds), name];
+/** @type {(name: string) => string[]} */
+const withNeeds = (name) => [...(targets[name]?.needs ?? []).flatMap(withNeeds), name];
 
-/** Prints a progress line. On a terminal, the returned function erases it, so that only results remain. */
+/**
+ * Prints a progress line. On a terminal, the returned function erases it, so that only results remain.
+ * @param {string} text
+ */
 function announce(text) {
   process.stderr.write(process.stderr.isTTY ? text : `${text}\n`);
   return () => process.stderr.isTTY && process.stderr.write('\r\u001b[2K');
@@ -118,7 +135,7 @@ async function lock() {
       writeFileSync(path, String(process.pid), { flag: 'wx' });
       break;
     } catch (error) {
-      if (error.code !== 'EEXIST') throw error;
+      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EEXIST') throw error;
     }
     const owner = ownerOf(path);
     if (owner === null) rmSync(path, { force: true });
@@ -134,7 +151,10 @@ async function lock() {
   return unlock;
 }
 
-/** Returns the id of the process that holds the lock, or null if that process has ended. */
+/**
+ * Returns the id of the process that holds the lock, or null if that process has ended.
+ * @param {string} path
+ */
 function ownerOf(path) {
   try {
     const pid = Number(readFileSync(path, 'utf8'));
@@ -145,13 +165,14 @@ function ownerOf(path) {
     // In a container, a new process often gets the id of a killed one.
     return pid !== process.pid && process.kill(pid, 0) ? pid : null;
   } catch (error) {
-    return error.code === 'ESRCH' ? null : 0;
+    return /** @type {NodeJS.ErrnoException} */ (error).code === 'ESRCH' ? null : 0;
   }
 }
 
 /** Removes the stamps of the targets whose sources or outputs have changed. Returns each target's fingerprint. */
 function removeStaleStamps() {
   const listings = new Map();
+  /** @param {string} source */
   const listingOf = (source) => {
     if (!listings.has(source)) {
       const lines = filesOf(source).map((path) => {
@@ -184,7 +205,11 @@ function removeStaleStamps() {
 /** The names in a source directory that no target reads. Editors keep their temporary files in dot files. */
 const notSources = /^(?:dist|node_modules|testdata|\..*|.*\.test\.ts)$/;
 
-/** Returns the source files at or below a path, relative to the root. */
+/**
+ * Returns the source files at or below a path, relative to the root.
+ * @param {string} path
+ * @returns {string[]}
+ */
 function filesOf(path) {
   if (!statSync(at(path)).isDirectory()) return [path];
   return readdirSync(at(path), { withFileTypes: true })
@@ -192,6 +217,7 @@ function filesOf(path) {
     .flatMap((entry) => (entry.isDirectory() ? filesOf(`${path}/${entry.name}`) : `${path}/${entry.name}`));
 }
 
+/** @param {string} config */
 async function bundle(config, mode = 'production') {
   const vite = await import('vite');
   const { NODE_ENV } = process.env;
@@ -203,7 +229,12 @@ async function bundle(config, mode = 'production') {
   else process.env.NODE_ENV = NODE_ENV;
 }
 
-/** Strips the types from each module below `source`, without checking them, and writes it below `outDir`. */
+/**
+ * Strips the types from each module below `source`, without checking them, and writes it below `outDir`.
+ * @param {string} source
+ * @param {string} outDir
+ * @param {(code: string) => string} [rewrite]
+ */
 async function compile(source, outDir, rewrite = (code) => code) {
   const { transform } = await import('rolldown/utils');
   const typescript = { onlyRemoveTypeImports: true, rewriteImportExtensions: true };
@@ -224,14 +255,20 @@ async function compile(source, outDir, rewrite = (code) => code) {
       writeFileSync(output, `${rewrite(code)}//# sourceMappingURL=${name}.map\n`);
       writeFileSync(
         `${output}.map`,
-        JSON.stringify({ version: 3, sources, names: [], mappings: map.mappings }),
+        JSON.stringify({
+          version: 3,
+          sources,
+          names: [],
+          mappings: /** @type {{ mappings: string }} */ (map).mappings,
+        }),
       );
     }),
   );
 }
 
 async function compileModules() {
-  for (const source of targets.modules.sources) await compile(source, `dist/${source}`);
+  for (const source of /** @type {Recipe} */ (targets.modules).sources)
+    await compile(source, `dist/${source}`);
 }
 
 /** The fleet is a package of its own, so it imports detcd by name. */
@@ -244,6 +281,7 @@ function compileFleet() {
 /** Checks the types, and copies the declarations that are reachable from the package's exports to dist/types. */
 function copyTypes() {
   run(bin('tsc'), ['-b', 'cli'], { shell, stdio: ['ignore', 2, 2] });
+  /** @type {{ exports: Record<string, { types?: string }> }} */
   const { exports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const paths = new Set(
     Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),

@@ -14,8 +14,9 @@ const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), '
 );
 // Without its own configuration, vitest would use the repository's. It would also transform all of detcd,
 // which is not in node_modules here, and that slows down every run.
+/** @type {[name: string, text: string][]} */
 const files = [
-  ...[...blocks].map(([, text, name]) => [name, text]),
+  ...[...blocks].map(([, text, name]) => /** @type {[string, string]} */ ([name, text])),
   [
     'vitest.config.js',
     'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };\n',

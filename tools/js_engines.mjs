@@ -8,7 +8,10 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { root } from './setup.mjs';
 
-const platform = { linux: 'linux', darwin: 'darwin', win32: 'win' }[process.platform] ?? process.platform;
+/** @typedef {{ name: string, package: string, version: string, binary: string }} Engine */
+/** @typedef {Record<string, readonly string[]>} Digests The digests of three seeds, by scenario name. */
+
+const platform = process.platform === 'win32' ? 'win' : process.platform;
 const suffix = process.platform === 'win32' ? '.exe' : '';
 
 /** The major versions of Node to test, except the version that runs this script. */
@@ -30,7 +33,10 @@ export const engines = [
 
 export const defaultFolder = join(tmpdir(), 'detcd-engines');
 
-/** Returns the path of the engine's binary, and installs it if necessary. Returns null if that fails. */
+/**
+ * Returns the path of the engine's binary, and installs it if necessary. Returns null if that fails.
+ * @param {Engine} engine
+ */
 export function binaryOf(engine, folder = defaultFolder) {
   const own = join(folder, engine.name.replaceAll(/[^\w]/g, '-'));
   const binary = join(own, 'node_modules', ...engine.package.split('/'), engine.binary);
@@ -55,6 +61,8 @@ export function binaryOf(engine, folder = defaultFolder) {
 /**
  * Runs corpus_digests.mjs with this engine and returns the trace digests by scenario. Requires `npm run
  * build`.
+ * @param {string} binary
+ * @returns {Digests}
  */
 export function digestsWith(binary) {
   const script = fileURLToPath(new URL('corpus_digests.mjs', import.meta.url));
@@ -63,17 +71,23 @@ export function digestsWith(binary) {
   return JSON.parse(stdout);
 }
 
-/** Returns the scenarios whose digests differ from the stored (`pinned`) ones, with both values. */
+/**
+ * Returns the scenarios whose digests differ from the stored (`pinned`) ones, with both values.
+ * @param {Digests} found
+ * @param {Digests} pinned
+ */
 export function differences(found, pinned) {
-  return Object.keys(pinned)
-    .filter((name) => JSON.stringify(found[name]) !== JSON.stringify(pinned[name]))
-    .map((name) => ({ scenario: name, found: found[name] ?? [], pinned: pinned[name] }));
+  return Object.entries(pinned)
+    .filter(([name, digests]) => JSON.stringify(found[name]) !== JSON.stringify(digests))
+    .map(([name, digests]) => ({ scenario: name, found: found[name] ?? [], pinned: digests }));
 }
 
+/** @returns {Digests} */
 export function pinnedDigests() {
   return JSON.parse(readFileSync(join(root, 'test/etcd/testdata/digests.json'), 'utf8'));
 }
 
+/** @param {string} [folder] */
 function main(folder) {
   let differ = false;
   for (const engine of engines) {

@@ -7,7 +7,10 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build, defineConfig } from 'vite';
 
+/** @import { Plugin, PluginOption, Rolldown, UserConfig } from 'vite' */
+
 const root = fileURLToPath(new URL('..', import.meta.url));
+/** @param {string} path */
 const at = (path) => `${root}${path}`;
 
 const program = {
@@ -28,6 +31,7 @@ const program = {
 /**
  * A plugin that embeds the scenario list in the bundle as plain data. `detcd list` loads that in a tenth of
  * the time that loading the scenarios would take.
+ * @type {Plugin}
  */
 const listedScenarios = {
   name: 'listed-scenarios',
@@ -76,7 +80,11 @@ const bundled = [
   'tsyringe',
 ];
 
-/** hpack calls `new Buffer()`. Node warns about that in any file outside node_modules, such as a clone's bundle. */
+/**
+ * hpack calls `new Buffer()`. Node warns about that in any file outside node_modules, such as a clone's
+ * bundle.
+ * @type {Plugin}
+ */
 const hpackBuffers = {
   name: 'hpack-buffers',
   transform: {
@@ -94,6 +102,7 @@ function toBuffer(value, encoding) {
 /**
  * The bundled CommonJS packages `require` Node's modules through rolldown's runtime chunk. Browsers load that
  * chunk too (`detcd/checkers`), so it must not import `node:module` statically.
+ * @type {Plugin}
  */
 const requireOnlyInNode = {
   name: 'require-only-in-node',
@@ -122,6 +131,7 @@ const assets = {
   'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',
 };
 
+/** @type {Plugin} */
 const copiedAssets = {
   name: 'copied-assets',
   generateBundle() {
@@ -138,6 +148,8 @@ const copiedAssets = {
  * Parsing the code would double the time of the build. The pattern relies on the bundler's output format
  * instead, in which an object with several properties has one on each line, indented with tabs.
  * test/tools/bundle.test.ts checks the result with a parser.
+ *
+ * @type {Plugin}
  */
 const sharedHiddenClasses = {
   name: 'shared-hidden-classes',
@@ -148,11 +160,14 @@ const sharedHiddenClasses = {
 /**
  * A stack trace needs only positions, and the sources would triple the size of the maps. They are emptied and not
  * omitted, because vitest warns about each map whose sources it cannot find if a project links to detcd.
+ * @type {Plugin}
  */
 const mapsWithoutSources = {
   name: 'maps-without-sources',
   generateBundle(_, bundle) {
-    for (const file of Object.values(bundle).filter(({ fileName }) => fileName.endsWith('.map'))) {
+    for (const file of /** @type {{ source: string }[]} */ (
+      Object.values(bundle).filter(({ fileName }) => fileName.endsWith('.map'))
+    )) {
       const map = JSON.parse(file.source);
       file.source = JSON.stringify({ ...map, sourcesContent: map.sources.map(() => '') });
     }
@@ -162,6 +177,14 @@ const mapsWithoutSources = {
 /**
  * Returns the configuration for one bundle. `input` maps the names of its files to their entry points, and
  * `chunks` is the directory for the code that they share.
+ * @param {object} options
+ * @param {Record<string, string>} options.input
+ * @param {string} [options.outDir]
+ * @param {string} [options.chunks]
+ * @param {Rolldown.CodeSplittingGroup[]} options.groups
+ * @param {PluginOption[]} [options.plugins]
+ * @param {string} options.mode
+ * @returns {UserConfig}
  */
 function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, plugins = [], mode }) {
   return {
@@ -221,6 +244,7 @@ const groups = [
 /**
  * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and
  * would spend half of its startup on loading the rest.
+ * @type {(mode: string) => Plugin}
  */
 const programThread = (mode) => ({
   name: 'program-thread',

@@ -12,7 +12,10 @@ function findScenarios() {
     .sort()
     .flatMap((file) => {
       const text = readFileSync(folder + file, 'utf8');
-      return [...text.matchAll(/^export const (\w+): EtcdScenario\b/gm)].map(([, name]) => ({ file, name }));
+      return [...text.matchAll(/^export const (\w+): EtcdScenario\b/gm)].map(([, name = '']) => ({
+        file,
+        name,
+      }));
     });
 }
 
@@ -22,7 +25,9 @@ function findScenarios() {
  */
 export function renderScenarioIndex() {
   const found = findScenarios();
+  /** @type {string[]} */
   const listed = readFileSync(index, 'utf8').split('= [')[1]?.match(/\w+/g) ?? [];
+  /** @param {{ name: string }} scenario */
   const place = ({ name }) => (listed.includes(name) ? listed.indexOf(name) : listed.length);
   const inOrder = found.toSorted((a, b) => place(a) - place(b));
   return [

@@ -14,18 +14,31 @@ export function requireNode() {
   fail(`detcd needs Node.js 20 (from 20.19), or 22.12 or later; this is ${process.versions.node}.`);
 }
 
+/**
+ * @param {string} message
+ * @returns {never}
+ */
 export function fail(message) {
   process.stderr.write(`${message}\n`);
   process.exit(2);
 }
 
-/** Runs a command with inherited output. Exits with the command's code unless it is one of `okCodes`. */
+/**
+ * Runs a command with inherited output. Exits with the command's code unless it is one of `okCodes`.
+ * @param {string} command
+ * @param {string[]} args
+ * @param {import('node:child_process').SpawnSyncOptions & { okCodes?: (number | null)[] }} [options]
+ */
 export function run(command, args, { okCodes = [0], ...options } = {}) {
   const result = spawnSync(command, args, { cwd: root, stdio: 'inherit', ...options });
   if (result.error) fail(`could not run ${command}: ${result.error.message}`);
   if (!okCodes.includes(result.status)) process.exit(result.status ?? 1);
 }
 
+/**
+ * @param {string[]} args
+ * @param {string} cwd
+ */
 function npm(args, cwd) {
   // npm sets npm_execpath for the scripts it runs; without it, npm is looked up on the PATH.
   const script = process.env.npm_execpath;
@@ -53,6 +66,7 @@ export function install(folder = root) {
   );
 }
 
+/** @param {string} name */
 export const bin = (name) =>
   join(root, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 export const shell = process.platform === 'win32';

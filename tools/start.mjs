@@ -5,7 +5,7 @@ import { root, run } from './setup.mjs';
 
 await build('quick-program');
 const given = process.argv.slice(2);
-const namesScenario = given.length > 0 && !given[0].startsWith('-');
+const namesScenario = given.length > 0 && !given[0]?.startsWith('-');
 const args = namesScenario ? given : ['leader-failover', ...given];
 run(process.execPath, [`${root}/bin/detcd.mjs`, 'run', ...args], { cwd: process.cwd() });
 if (given.length === 0)

@@ -9,6 +9,7 @@ const seed = process.env.DETCD_TEST_SEED || String(randomInt(2, 1e9));
 if (!/^\d{1,9}$/.test(seed))
   fail(`DETCD_TEST_SEED=${seed}: expected a whole number of up to 9 digits. Unset it for a fresh seed.`);
 
+/** @type {Record<string, string>} */
 const parts = {
   unit: 'npm test',
   node24: 'npx --yes -p node@24 npm test -- test/runtimes/node test/cli test/serve check_command',
@@ -35,6 +36,7 @@ ${Object.entries(parts)
   .map(([name, command]) => `  ${name.padEnd(15)}${command.replace(`--seed ${seed}`, '--seed N')}`)
   .join('\n')}`;
 
+/** @param {string} line */
 const print = (line) => process.stdout.write(`${line}\n`);
 const given = process.argv.slice(2);
 if (given.includes('--help')) {
@@ -50,7 +52,12 @@ for (const name of chosen) {
   print(`\n=== ${name}: DETCD_TEST_SEED=${seed} ${parts[name]}`);
   const startMs = performance.now();
   const env = { ...process.env, DETCD_TEST_SEED: seed };
-  const { status } = spawnSync(parts[name], { cwd: root, env, shell: true, stdio: 'inherit' });
+  const { status } = spawnSync(/** @type {string} */ (parts[name]), {
+    cwd: root,
+    env,
+    shell: true,
+    stdio: 'inherit',
+  });
   if (status !== 0) failed.push(name);
   const seconds = Math.round((performance.now() - startMs) / 1000);
   print(`=== ${name}: ${status === 0 ? 'passed' : 'FAILED'} in ${seconds} s`);

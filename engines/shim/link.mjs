@@ -36,8 +36,10 @@ export const threadLocalFlags = ['__thread', '_Thread_local'].map(
  * Returns the commands that build the program `output`, each as `[tool, ...args]`, to be run in order.
  * `inputs` are object files, archives and flags of wasm-ld. `emscripten` and `sysroot` are the directories
  * EMSCRIPTEN_ROOT and CACHE/sysroot of `em-config`. Intermediate files get `output` as their prefix.
+ * @param {{ inputs: string[], output: string, emscripten: string, sysroot: string }} options
  */
 export function linkCommands({ inputs, output, emscripten, sysroot }) {
+  /** @param {string} name */
   const objectOf = (name) => `${output}.${name}.o`;
   const plain = `${output}.plain`;
   return [

@@ -6,6 +6,20 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { fail, install } from '../setup.mjs';
 
+/** @import { Run, Scenario, Violation } from 'detcd' */
+/** @typedef {ReturnType<typeof parseOptions>} Options */
+/** @typedef {ReturnType<typeof failureOf>} Failure */
+/**
+ * @typedef {object} BugResult
+ * @property {number} seedsTried
+ * @property {number[]} failingSeeds
+ * @property {Failure[]} otherFailures
+ * @property {number} [seedsToFailure]
+ * @property {number} [cpuSecondsToFailure]
+ * @property {number} [shrunkFaults]
+ * @property {readonly string[]} [shrunkSteps]
+ */
+
 const here = dirname(fileURLToPath(import.meta.url));
 const sets = ['classic', 'libraries', 'systems', 'unseen'];
 
@@ -37,10 +51,11 @@ for the cases' names, such as "classic/" or "qos2|framing".
 
 The command fails if a twin fails. With --seeds 0, it runs only the twins.`;
 
+/** @param {string} line */
 const print = (line) => process.stdout.write(`${line}\n`);
 
 function parseOptions() {
-  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }];
+  const [text, flag] = /** @type {const} */ ([{ type: 'string' }, { type: 'boolean' }]);
   const options = {
     seeds: text,
     from: text,
@@ -54,9 +69,10 @@ function parseOptions() {
   };
   try {
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
+    /** @type {(name: 'seeds' | 'from' | 'twins', otherwise: number) => number} */
     const count = (name, otherwise) => {
       const given = values[name] ?? String(otherwise);
-      if (!/^\d+$/.test(given)) throw new Error(`--${name} ${String(given)}: expected a whole number.`);
+      if (!/^\d+$/.test(given)) throw new Error(`--${name} ${given}: expected a whole number.`);
       return Number(given);
     };
     const pattern = new RegExp(positionals.join('|'));
@@ -68,7 +84,7 @@ function parseOptions() {
       twins: count('twins', 0),
     };
   } catch (error) {
-    return fail(`${error.message}\n\n${usage}`);
+    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
   }
 }
 
@@ -78,14 +94,26 @@ function cpuSeconds() {
   return (user + system) / 1e6;
 }
 
-/** Describes a run that did not pass. */
+/**
+ * Describes a run that did not pass.
+ * @param {number} seed
+ * @param {Run} run
+ */
 function failureOf(seed, { violations: [first], checks }) {
-  const { id, message } = first ?? checks.find(({ status }) => status === 'unknown')?.detail ?? {};
-  return { seed, id: id ?? 'inconclusive', message };
+  const cause = first ?? checks.find(({ status }) => status === 'unknown')?.detail;
+  return { seed, id: first?.id ?? 'inconclusive', message: cause?.message };
 }
 
+/**
+ * @param {Scenario} scenario
+ * @param {(violation: Violation, run: Run) => boolean} isExpected
+ * @param {Options} options
+ * @returns {BugResult}
+ */
 function measureBug(scenario, isExpected, { seeds, from, rate, shrink: shrinks }) {
+  /** @param {Run} result */
   const showsBug = (result) => result.violations.some((violation) => isExpected(violation, result));
+  /** @type {BugResult} */
   const measured = { seedsTried: 0, failingSeeds: [], otherFailures: [] };
   const startSeconds = cpuSeconds();
   let first;
@@ -102,10 +130,16 @@ function measureBug(scenario, isExpected, { seeds, from, rate, shrink: shrinks }
   }
   if (!shrinks || first === undefined) return measured;
   const shrunk = shrink(first, { attempts: 200 });
-  const faults = shrunk.faultSchedule.filter(({ kind, mode }) => !notFaults.has(kind) && mode !== 'normal');
+  const faults = shrunk.faultSchedule.filter(
+    (fault) => !notFaults.has(fault.kind) && !('mode' in fault && fault.mode === 'normal'),
+  );
   return { ...measured, shrunkFaults: faults.length, shrunkSteps: shrunk.steps };
 }
 
+/**
+ * @param {Scenario} scenario
+ * @param {Options} options
+ */
 function measureTwin(scenario, { twins, from }) {
   const falsePositives = [];
   for (let seed = from; seed < from + twins; seed++) {
@@ -115,9 +149,14 @@ function measureTwin(scenario, { twins, from }) {
   return { twinSeeds: twins, falsePositives };
 }
 
+/** @type {(name: string, ...cells: (string | number | undefined)[]) => string} */
 const columns = (name, ...cells) =>
   name.padEnd(36) + cells.map((cell) => String(cell ?? '-').padStart(12)).join('');
 
+/**
+ * @param {{ name: string } & BugResult & ReturnType<typeof measureTwin>} result
+ * @param {Options} options
+ */
 function printResult(result, { rate }) {
   const { name, seedsTried, failingSeeds, twinSeeds, falsePositives, otherFailures } = result;
   print(
@@ -130,10 +169,10 @@ function printResult(result, { rate }) {
       twinSeeds > 0 ? `${falsePositives.length}/${twinSeeds}` : undefined,
     ),
   );
-  for (const [label, failures] of [
-    ['FALSE POSITIVE', falsePositives],
-    ['not the expected bug', otherFailures],
-  ])
+  for (const [label, failures] of Object.entries({
+    'FALSE POSITIVE': falsePositives,
+    'not the expected bug': otherFailures,
+  }))
     for (const { seed, id, message } of failures.slice(0, 3))
       print(`    ${label}, seed ${seed}: ${id}: ${message}`);
 }
@@ -171,7 +210,7 @@ const falsePositives = results.flatMap((result) => result.falsePositives).length
 if (options.seeds > 0) print(`found ${found} of ${results.length} within ${options.seeds} seeds`);
 if (found === 1 && results.length === 1 && !options.scripted)
   print(
-    `reproduce: npx detcd run tools/bugs/${results[0].name}/buggy.mjs --seed ${String(results[0].failingSeeds[0])}`,
+    `reproduce: npx detcd run tools/bugs/${results[0]?.name}/buggy.mjs --seed ${results[0]?.failingSeeds[0]}`,
   );
 if (options.twins > 0) print(`${falsePositives} false positives in ${options.twins} seeds of each twin`);
 if (options.out !== undefined) {

@@ -13,13 +13,20 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { node, none, scenario } from 'detcd';
 
+/** @import { NodeOptions, NodeService, RunState, Scenario, Violation } from 'detcd' */
+/** @typedef {(file: string, options?: NodeOptions) => NodeService} Program */
+
 /**
  * Returns the `variant` function of the case whose buggy.mjs is at `url`. `define(program, isFixed)` returns
  * the scenario's fields, where `program(file, options)` is `node` for a file of the case.
+ * @param {string} url
+ * @param {(program: Program, isFixed: boolean) => Scenario} define
+ * @returns {(isFixed: boolean) => Scenario}
  */
 export function defineCase(url, define) {
   const name = basename(fileURLToPath(new URL('.', url)));
   return (isFixed) => {
+    /** @type {Program} */
     const program = (file, options = {}) =>
       node(fileURLToPath(new URL(file, url)), {
         ...options,
@@ -29,35 +36,52 @@ export function defineCase(url, define) {
   };
 }
 
-/** The machines of an app.cjs that takes its role from its first argument. */
+/**
+ * The machines of an app.cjs that takes its role from its first argument.
+ * @param {Program} program
+ */
 export const serverAndClient = (program, clients = 1) => ({
   server: program('app.cjs', { args: ['server'] }),
   client: program('app.cjs', { args: ['client'], count: clients }),
 });
 
-/** The machine of an app.cjs that keeps its state on disk. It may die of a full disk, and then restarts. */
+/**
+ * The machine of an app.cjs that keeps its state on disk. It may die of a full disk, and then restarts.
+ * @param {Program} program
+ */
 export const withStateFile = (program) => ({
   app: program('app.cjs', { mayFail: true, files: { '/data/state.json': '{"count":0}'.padEnd(64) } }),
 });
 
-/** A check that no program logged `wrong`. Reading `ok` makes a test without any work inconclusive. */
+/**
+ * A check that no program logged `wrong`. Reading `ok` makes a test without any work inconclusive.
+ * @param {RunState} state
+ */
 export function nothingWrong({ logs }) {
   logs('ok');
   none(logs('wrong'));
 }
 
-/** Whether the violation is one of the scenario's own `check`. */
+/**
+ * Whether the violation is one of the scenario's own `check`.
+ * @param {Violation} violation
+ */
 export const failsCheck = ({ id }) => id === 'scenario/check';
 
-/** Returns a test for an uncaught error with this `name`. */
+/**
+ * Returns a test for an uncaught error with this `name`.
+ * @type {(name: string) => (violation: Violation) => boolean}
+ */
 export const throws = (name) => (violation) =>
   violation.messageId === 'process/uncaught-error' && violation.fields.name === name;
 
 /**
  * An `eventually` property: a program logs `topic` after the 20 s of faults. The deadline is long enough for
  * every retransmission and backoff that is merely late.
+ * @param {string} topic
  */
 export const logsAfterFaults = (topic) => ({
   withinMs: 90_000,
-  holds: ({ logs }) => logs(topic).at(-1)?.atMs > 25_000,
+  /** @param {RunState} state */
+  holds: ({ logs }) => (logs(topic).at(-1)?.atMs ?? 0) > 25_000,
 });

@@ -13,6 +13,20 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { etcd, httpStub, node, postgres, redis } from 'detcd';
 
+/** @import { FetchOptions, HttpStubState, Machines, RunState, SetupStep } from 'detcd' */
+/** @typedef {{ directory: string, build: string, server: string }} App */
+/**
+ * @typedef {object} Case
+ * @property {[string, ...string[]]} packages
+ * @property {string} does
+ * @property {string | undefined} [program]
+ * @property {App} [app]
+ * @property {() => Machines} [machines]
+ * @property {Record<string, string>} [env]
+ * @property {FetchOptions} [request]
+ * @property {(state: RunState) => boolean | undefined} [verify]
+ */
+
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
 const redisServer = () => ({ redis: redis() });
 const query = {
@@ -22,15 +36,19 @@ const query = {
 };
 const production = { NODE_ENV: 'production', PORT: '3000', HOST: '0.0.0.0', HOSTNAME: '0.0.0.0' };
 
+/** @param {RunState} state */
 const logged = ({ logs }) => logs('greeted').length > 0;
+/** @param {RunState} state */
 const loggedToFile = ({ file }) => file('app', '/data/app.log')?.includes('greeted');
+/** @type {(pathPart: string, bodyPart: string) => (state: RunState) => boolean} */
 const exported =
   (pathPart, bodyPart) =>
   ({ services }) =>
-    services['api.example'].requests.some(
+    /** @type {HttpStubState} */ (services['api.example']).requests.some(
       ({ path, body }) => path.includes(pathPart) && body.includes(bodyPart),
     );
 
+/** @type {(name: string, program: string) => Case} */
 const httpClient = (name, program) => ({
   packages: [name],
   does: 'an HTTPS request',
@@ -38,6 +56,13 @@ const httpClient = (name, program) => ({
   machines: api,
 });
 const database = { DATABASE_URL: 'postgres://shop:secret@db/shop' };
+/**
+ * @param {Case['packages']} packages
+ * @param {string} does
+ * @param {string} [program]
+ * @param {SetupStep | SetupStep[]} [setup]
+ * @returns {Case}
+ */
 const sqlClient = (packages, does, program, setup = []) => ({
   packages,
   does,
@@ -48,6 +73,7 @@ const sqlClient = (packages, does, program, setup = []) => ({
 const knexMigrations = node(fileURLToPath(new URL('programs/knex/migrate.cjs', import.meta.url)), {
   env: database,
 });
+/** @type {(packages: Case['packages'], directory: string, build: string, server: string) => Case} */
 const fullStack = (packages, directory, build, server) => ({
   packages,
   does: 'the production server renders a page',
@@ -55,6 +81,7 @@ const fullStack = (packages, directory, build, server) => ({
   env: production,
 });
 
+/** @type {(name: string) => Case} */
 const betterSqlite3 = (name) => ({
   packages: [name],
   does: 'its API, compared with the output of the native add-on',
@@ -67,7 +94,10 @@ const betterSqlite3 = (name) => ({
       .join('') === readFileSync(new URL('programs/better_sqlite3.txt', import.meta.url), 'utf8'),
 });
 
-/** The cases, by the heading of their table. */
+/**
+ * The cases, by the heading of their table.
+ * @type {Record<string, Case[]>}
+ */
 export const groups = {
   'Server frameworks': [
     { packages: ['express'], does: 'a JSON route', program: 'express.cjs' },

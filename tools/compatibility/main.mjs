@@ -8,6 +8,10 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { fail, install, root } from '../setup.mjs';
 
+/** @import { Client, HttpResponse, Scenario } from 'detcd' */
+/** @import { App, Case } from './cases.mjs' */
+/** @import { Result, Results } from './document.mjs' */
+
 const here = dirname(fileURLToPath(import.meta.url));
 install(here);
 const { node, replay, run } = await import('detcd');
@@ -15,11 +19,18 @@ const { satisfies } = await import('semver');
 const { groups } = await import('./cases.mjs');
 const { formatDocument } = await import('./document.mjs');
 
+/** @param {string} line */
 const print = (line) => process.stdout.write(`${line}\n`);
+/** @param {string} path */
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+/** @type {(name: string) => { version: string, engines?: { node?: string } }} */
 const manifestOf = (name) => readJson(join(here, 'node_modules', name, 'package.json'));
 
-/** Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path. */
+/**
+ * Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path.
+ * @param {App} app
+ * @param {string} version
+ */
 function build({ directory, build: command, server }, version) {
   const cwd = join(here, 'dist', directory);
   const stamp = join(cwd, `built-with-${version}`);
@@ -45,8 +56,15 @@ function build({ directory, build: command, server }, version) {
   return join(cwd, server);
 }
 
+/**
+ * @param {Case} each
+ * @returns {Scenario}
+ */
 function scenarioOf({ packages: [name], program, app, machines, env = {}, request, verify = () => true }) {
-  const file = app === undefined ? join(here, 'programs', program) : build(app, manifestOf(name).version);
+  const file =
+    app === undefined
+      ? join(here, 'programs', /** @type {string} */ (program))
+      : build(app, manifestOf(name).version);
   return {
     machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
     primary: 'app',
@@ -54,11 +72,13 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
     durationMs: 8000,
     // Agents export in batches, after several seconds.
     recoveryMs: 2000,
+    /** @param {Client} client */
     *setup(client) {
       yield* client.sleep(2000);
       client.note('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
     },
     check(state) {
+      /** @type {{ response?: HttpResponse }} */
       const { response } = state.notes[0]?.data ?? {};
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
@@ -68,7 +88,12 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
   };
 }
 
-/** Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it works. */
+/**
+ * Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it
+ * works.
+ * @param {Case} each
+ * @returns {Result}
+ */
 function test(each) {
   const range = each.packages
     .map((name) => manifestOf(name).engines?.node ?? '*')
@@ -83,7 +108,7 @@ function test(each) {
     const cause = violations.find(({ id }) => !id.startsWith('workload/')) ?? violations[0];
     return {
       outcome: 'fails',
-      reason: (cause ?? checks.find(({ status }) => status === 'unknown').detail).message,
+      reason: (cause ?? checks.find(({ status }) => status === 'unknown')?.detail)?.message,
     };
   }
   const { differences } = replay(first);
@@ -101,8 +126,9 @@ if (cases.length === 0) fail(`no package matches "${pattern.source}": see tools/
 const updates = process.env.DETCD_UPDATE === '1';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/compatibility.md');
+/** @type {Results} */
 const results = readJson(resultsPath);
-const [major] = process.versions.node.split('.');
+const [major = ''] = process.versions.node.split('.');
 if (!updates && results[major] === undefined)
   fail(
     `results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`,

@@ -10,16 +10,24 @@ import { linkCommands, shimDirectory } from '../../engines/shim/link.mjs';
 import { root as repository } from '../setup.mjs';
 import { sha256, stage } from './stage.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+/** @import { Source } from './sources.mjs' */
+/** @import { Step } from './stage.mjs' */
+
 /** The directory with the engines' packages and C files. */
 export const enginesDirectory = join(repository, 'engines');
 
-/** Returns the sorted relative paths of all files below a directory. */
+/**
+ * Returns the sorted relative paths of all files below a directory.
+ * @param {string} directory
+ */
 function filesBelow(directory) {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((path) => statSync(join(directory, path)).isFile())
     .sort((a, b) => (a < b ? -1 : 1));
 }
 
+/** @param {string} directory */
 function hashOfTree(directory) {
   const hash = createHash('sha256');
   for (const path of filesBelow(directory))
@@ -33,6 +41,13 @@ function hashOfTree(directory) {
  * - `inputs` are objects, libraries and linker flags.
  * - `modules` maps each linked module to its symbols, as `{ module: { exportedName: linkName } }`.
  * - `hooks` is a C file in engines/ with its flags, as `{ file, flags }`. Its `__wrap_` functions are applied.
+ *
+ * @param {Compiler} compiler
+ * @param {string} name
+ * @param {object} options
+ * @param {string[]} options.inputs
+ * @param {Record<string, Record<string, string>>} [options.modules]
+ * @param {{ file: string, flags: string[] }} [options.hooks]
  */
 export async function link(compiler, name, { inputs, modules = {}, hooks }) {
   const own = [{ file: 'modules.c', flags: [] }, ...(hooks === undefined ? [] : [hooks])];
@@ -63,7 +78,7 @@ export async function link(compiler, name, { inputs, modules = {}, hooks }) {
         sysroot: compiler.sysroot,
       });
       const env = { ...compiler.env, BINARYEN_CORES: String(compiler.jobs) };
-      for (const [tool, ...args] of commands) {
+      for (const [tool, ...args] of /** @type {[string, ...string[]][]} */ (commands)) {
         step.progress = tool;
         await step.run(compiler.pathOf(tool), args, { env });
       }
@@ -78,7 +93,10 @@ const toolchainLicenses = {
   'compiler-rt': 'system/lib/compiler-rt/LICENSE.TXT',
 };
 
-/** Returns the distinct comments in these directories' C files that grant a licence of their own. */
+/**
+ * Returns the distinct comments in these directories' C files that grant a licence of their own.
+ * @param {string[]} directories
+ */
 function noticesIn(directories) {
   const grants = /Redistribution and use|Permission (?:is hereby|to use)|Licensed under|Boost Software/;
   const comments = directories.flatMap((directory) =>
@@ -98,6 +116,15 @@ function noticesIn(directories) {
  * - `programs` maps paths in the simulated machine to linked programs.
  * - `licenses` maps names to licence files, and `noticeDirectories` hold the C files that were compiled.
  * - `install(step, root)` adds any other files.
+ *
+ * @param {Compiler} compiler
+ * @param {string} name
+ * @param {object} options
+ * @param {readonly [Source, ...Source[]]} options.sources
+ * @param {Record<string, string>} options.programs
+ * @param {Record<string, string>} options.licenses
+ * @param {string[]} options.noticeDirectories
+ * @param {(step: Step, root: string) => Promise<void>} [options.install]
  */
 export function assemble(compiler, name, { sources, programs, licenses, noticeDirectories, install }) {
   const template = join(enginesDirectory, name);
@@ -117,13 +144,14 @@ export function assemble(compiler, name, { sources, programs, licenses, noticeDi
       ...Object.entries(toolchainLicenses).map(([title, path]) => [title, join(compiler.emscripten, path)]),
       ['detcd', join(repository, 'LICENSE')],
     ];
-    for (const [title, path] of all) cpSync(path, join(directory, 'licenses', `${title}.txt`));
+    for (const [title, path] of /** @type {[string, string][]} */ (all))
+      cpSync(path, join(directory, 'licenses', `${title}.txt`));
     writeFileSync(join(directory, 'licenses', 'notices.txt'), noticesIn(noticeDirectories));
     const manifest = {
       name,
       version: sources[0].version,
       hash: hashOfTree(root),
-      detcd: JSON.parse(texts[0]).version,
+      detcd: JSON.parse(/** @type {string} */ (texts[0])).version,
       sources,
     };
     writeFileSync(join(directory, 'engine.json'), `${JSON.stringify(manifest, null, 2)}\n`);

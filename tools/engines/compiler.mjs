@@ -18,6 +18,9 @@ import { delimiter, dirname, join } from 'node:path';
 import { systemLibraries, targetFlags } from '../../engines/shim/link.mjs';
 import { BuildError, stage } from './stage.mjs';
 
+/** @import { Step } from './stage.mjs' */
+/** @typedef {Record<'bin' | 'llvm' | 'binaryen' | 'emscripten' | 'sysroot', string>} Directories */
+
 const emscriptenVersion = '4.0.9';
 const emscriptenHint = `To install it:
   micromamba create -p ~/emscripten -c conda-forge emscripten=${emscriptenVersion}
@@ -29,10 +32,12 @@ const baseFlags = [...targetFlags, '-w'];
 /** Debian keeps zic in /usr/sbin, which only root has on its PATH. */
 const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'];
 
+/** @param {string} name */
 function findTool(name) {
   return searchPath.map((directory) => join(directory, name)).find(isExecutable);
 }
 
+/** @param {string} path */
 function isExecutable(path) {
   try {
     accessSync(path, constants.X_OK);
@@ -42,7 +47,10 @@ function isExecutable(path) {
   }
 }
 
-/** Throws a `BuildError` that lists those of `names` that are not on the PATH. */
+/**
+ * Throws a `BuildError` that lists those of `names` that are not on the PATH.
+ * @param {string[]} names
+ */
 export function requireTools(names) {
   const missing = [...new Set(names)].filter((name) => findTool(name) === undefined);
   if (missing.length === 0) return;
@@ -52,11 +60,17 @@ export function requireTools(names) {
   throw new BuildError(`The build needs these programs on the PATH: ${missing.join(', ')}.${hint}`);
 }
 
-/** Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once. */
+/**
+ * Finds Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once.
+ * @param {number} jobs
+ */
 export async function createCompiler(jobs) {
+  /** @param {string} name */
   const config = (name) => execFileSync('em-config', [name], { encoding: 'utf8' }).trim();
   const emscripten = config('EMSCRIPTEN_ROOT');
-  const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8'));
+  const [version] = /[\d.]+/.exec(readFileSync(join(emscripten, 'emscripten-version.txt'), 'utf8')) ?? [
+    'unknown',
+  ];
   if (version !== emscriptenVersion)
     throw new BuildError(
       `The build needs Emscripten ${emscriptenVersion}, but ${emscripten} is ${version}. ${emscriptenHint}`,
@@ -69,6 +83,7 @@ export async function createCompiler(jobs) {
     await step.run('embuilder', ['build', ...systemLibraries]);
     // What the C library imports is not an error when `configure` links a test program. Anything else is.
     const archives = ['libc.a', 'libcompiler_rt.a'].map((name) => join(libraries, name));
+    /** @param {string} flag */
     const nm = (flag) => step.run(join(llvm, 'llvm-nm'), [flag, '--just-symbol-name', ...archives]);
     const imports = join(step.directory, 'imports.txt');
     writeFileSync(imports, await nm('--undefined-only'));
@@ -98,7 +113,12 @@ exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
   });
 }
 
-/** Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`. */
+/**
+ * Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`.
+ * @param {string} root
+ * @param {string} directory
+ * @param {string[]} [except]
+ */
 export function cFiles(root, directory, except = []) {
   return readdirSync(join(root, directory))
     .filter((name) => name.endsWith('.c') && !except.includes(name))
@@ -106,14 +126,18 @@ export function cFiles(root, directory, except = []) {
     .map((name) => `${directory}/${name}`);
 }
 
-class Compiler {
+export class Compiler {
   /** What decides the compiler's output, as an input of stages. */
   identity = [emscriptenVersion, baseFlags];
 
+  /**
+   * @param {Directories & { jobs: number }} options
+   */
   constructor({ bin, llvm, binaryen, emscripten, sysroot, jobs }) {
     this.jobs = jobs;
     this.emscripten = emscripten;
     this.sysroot = sysroot;
+    /** @param {string} tool */
     this.pathOf = (tool) => join(tool === 'wasm-opt' ? binaryen : llvm, tool);
     this.env = {
       PATH: [bin, ...searchPath].join(delimiter),
@@ -126,9 +150,14 @@ class Compiler {
     };
   }
 
-  /** Runs make, and counts the files that it compiles. */
+  /**
+   * Runs make, and counts the files that it compiles.
+   * @param {Step} step
+   * @param {string[]} args
+   */
   async make(step, args, cwd = step.directory) {
     let count = 0;
+    /** @param {string} text */
     const onOutput = (text) => {
       count += text.match(/^wasm-cc .* -c /gm)?.length ?? 0;
       step.progress = `${count} files`;
@@ -139,6 +168,9 @@ class Compiler {
   /**
    * Compiles each unit `{ file, object, flags }`. `file` is relative to `root`, and `object` to the stage.
    * An object that an interrupted build left is kept.
+   * @param {Step} step
+   * @param {string} root
+   * @param {{ file: string, object: string, flags: string[] }[]} units
    */
   async compile(step, root, units) {
     const queue = [...units];
@@ -158,7 +190,14 @@ class Compiler {
     await Promise.all(Array.from({ length: this.jobs }, work));
   }
 
-  /** Compiles `groups` of `{ files, flags }` into the stage's static library `name`. Returns each group's objects. */
+  /**
+   * Compiles `groups` of `{ files, flags }` into the stage's static library `name`. Returns each group's
+   * objects.
+   * @param {Step} step
+   * @param {string} root
+   * @param {string} name
+   * @param {{ files: string[], flags: string[] }[]} groups
+   */
   async library(step, root, name, groups) {
     const units = groups.map(({ files, flags }) =>
       files.map((file) => ({ file, flags, object: `${name}.objects/${file.replace(/\.c$/, '.o')}` })),
@@ -170,11 +209,15 @@ class Compiler {
     return objects;
   }
 
-  /** Returns the names of the global symbols that object files define. */
+  /**
+   * Returns the names of the global symbols that object files define.
+   * @param {Step} step
+   * @param {string[]} objects
+   */
   async symbols(step, objects) {
     const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], {
       env: this.env,
     });
-    return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => name);
+    return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => /** @type {string} */ (name));
   }
 }

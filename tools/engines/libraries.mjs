@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { sources, unpack } from './sources.mjs';
 import { stage } from './stage.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+
 /** pgcrypto uses only digests, block ciphers and big numbers. */
 const opensslOmitted = `
   apps argon2 aria asm async atexit autoerrinit autoload-config cached-fetch camellia chacha cmac cmp cms comp ct
@@ -21,7 +23,10 @@ const opensslArguments = [
   ...opensslOmitted.map((name) => `no-${name}`),
 ];
 
-/** Returns OpenSSL's source tree, with `libcrypto.a` in it. */
+/**
+ * Returns OpenSSL's source tree, with `libcrypto.a` in it.
+ * @param {Compiler} compiler
+ */
 export function compileLibcrypto(compiler) {
   const inputs = [sources.openssl.sha256, compiler.identity, opensslArguments];
   return stage({ name: 'openssl', title: 'Compiling libcrypto (about 700 files)', inputs }, async (step) => {
@@ -55,7 +60,10 @@ const uuidGroup = {
   ],
 };
 
-/** Returns util-linux's source tree, with `libuuid.a` in it. */
+/**
+ * Returns util-linux's source tree, with `libuuid.a` in it.
+ * @param {Compiler} compiler
+ */
 export function compileLibuuid(compiler) {
   const inputs = [sources.utilLinux.sha256, compiler.identity, uuidGroup];
   return stage({ name: 'util-linux', title: 'Compiling libuuid', inputs }, async (step) => {

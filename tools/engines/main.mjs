@@ -22,6 +22,7 @@ Builds ${Object.keys(recipes).join(' and ')}, or the given engines. Finished sta
   --pack DIR      also write each engine's npm package into this directory`;
 
 function readArguments() {
+  /** @satisfies {import('node:util').ParseArgsConfig['options']} */
   const options = {
     source: { type: 'string', multiple: true, default: [] },
     jobs: { type: 'string', default: String(availableParallelism()) },
@@ -31,19 +32,28 @@ function readArguments() {
   try {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
-    return fail(`${error.message.split('. ')[0]}\n\n${usage}`);
+    return fail(`${/** @type {Error} */ (error).message.split('. ')[0]}\n\n${usage}`);
   }
 }
 
-/** Makes `name` in the cache point to a stage. */
+/**
+ * Makes `name` in the cache point to a stage.
+ * @param {string} name
+ * @param {string} directory
+ */
 function publish(name, directory) {
   const path = join(dirname(stagesDirectory), name);
   rmSync(path, { force: true });
   symlinkSync(directory, path);
 }
 
+/**
+ * @param {(keyof typeof recipes)[]} names
+ * @param {ReturnType<typeof readArguments>['values']} options
+ */
 async function build(names, { source, jobs, pack }) {
   // npm runs scripts in the repository's root, and the user's paths are relative to where npm was called.
+  /** @param {string} path */
   const fromUser = (path) => resolve(process.env.INIT_CWD ?? '.', path);
   for (const path of source) addLocalSource(fromUser(path));
   requireTools(['em-config', 'embuilder', 'tar', ...names.flatMap((name) => recipes[name].tools)]);
@@ -72,7 +82,10 @@ if (unknown !== undefined) fail(`unknown engine "${unknown}"\n\n${usage}`);
 if (!/^[1-9]\d*$/.test(values.jobs)) fail(`--jobs ${values.jobs}: expected a whole number from 1.`);
 if (process.platform === 'win32') fail('The engines are built on Linux or macOS. On Windows, use WSL.');
 try {
-  await build(positionals.length > 0 ? positionals : Object.keys(recipes), values);
+  await build(
+    /** @type {(keyof typeof recipes)[]} */ (positionals.length > 0 ? positionals : Object.keys(recipes)),
+    values,
+  );
 } catch (error) {
   if (!(error instanceof BuildError)) throw error;
   fail(error.message);

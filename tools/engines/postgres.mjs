@@ -7,10 +7,14 @@ import { compileClients, compileModules, extensions, readModuleTable } from './p
 import { compileServer, prefix } from './postgres_server.mjs';
 import { sources } from './sources.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+/** @import { Step } from './stage.mjs' */
+
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const postgres = {
-  sources: [sources.postgres, sources.openssl, sources.utilLinux],
+  sources: /** @type {const} */ ([sources.postgres, sources.openssl, sources.utilLinux]),
   tools: ['make', 'perl', 'bison', 'flex', 'zic', 'bzip2', 'xz'],
+  /** @param {Compiler} compiler */
   async build(compiler) {
     const tree = await compileServer(compiler);
     const openssl = await compileLibcrypto(compiler);
@@ -18,6 +22,7 @@ export const postgres = {
     const clients = await compileClients(compiler, tree);
     const modulesDirectory = await compileModules(compiler, tree, { openssl, utilLinux });
     const modules = readModuleTable(modulesDirectory);
+    /** @param {string} suffix */
     const shared = (suffix) =>
       ['common', 'port'].map((name) => join(tree, `src/${name}/libpg${name}${suffix}.a`));
     const server = await link(compiler, 'postgres', {
@@ -63,7 +68,10 @@ export const postgres = {
   },
 };
 
-/** Returns the objects of the server, which its makefiles list in a file in each top directory. */
+/**
+ * Returns the objects of the server, which its makefiles list in a file in each top directory.
+ * @param {string} tree
+ */
 function serverObjects(tree) {
   const directories = readdirSync(join(tree, 'src/backend')).map((name) => `src/backend/${name}`);
   return [...directories.sort((a, b) => (a < b ? -1 : 1)), 'src/timezone']
@@ -73,9 +81,17 @@ function serverObjects(tree) {
     .map((object) => join(tree, object));
 }
 
-/** Installs what `make install` puts into share and lib. */
+/**
+ * Installs what `make install` puts into share and lib.
+ * @param {Compiler} compiler
+ * @param {Step} step
+ * @param {string} tree
+ * @param {string} root
+ * @param {string[]} modules
+ */
 async function install(compiler, step, tree, root, modules) {
   const share = join(root, prefix, 'share');
+  /** @type {(from: string, pattern: RegExp, to: string) => void} */
   const copy = (from, pattern, to) => {
     mkdirSync(join(share, to), { recursive: true });
     for (const name of readdirSync(join(tree, from)).filter((each) => pattern.test(each)))

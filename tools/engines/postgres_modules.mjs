@@ -8,6 +8,9 @@ import { cFiles } from './compiler.mjs';
 import { preemptionFlag } from './postgres_server.mjs';
 import { stage } from './stage.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+/** @typedef {{ openssl: string, utilLinux: string }} Libraries The libraries' source trees. */
+
 /** The extensions in contrib that `CREATE EXTENSION` finds. */
 export const extensions = [
   'btree_gin',
@@ -27,8 +30,13 @@ const commonFlags = ['-D_GNU_SOURCE', '-fno-strict-aliasing', '-fwrapv', '-Isrc/
 const conversions = 'src/backend/utils/mb/conversion_procs';
 const libpq = 'src/interfaces/libpq';
 
-/** Returns each module's files and its own flags, by the name of its library. */
+/**
+ * Returns each module's files and its own flags, by the name of its library.
+ * @param {string} root
+ * @param {Libraries} libraries
+ */
 function listModules(root, { openssl, utilLinux }) {
+  /** @type {(directory: string, ...flags: string[]) => { files: string[], flags: string[] }} */
   const inDirectory = (directory, ...flags) => ({ files: cFiles(root, directory), flags });
   const snowball = 'src/backend/snowball';
   const conversionNames = readdirSync(join(root, conversions), { withFileTypes: true })
@@ -59,6 +67,9 @@ function listModules(root, { openssl, utilLinux }) {
 /**
  * Returns a directory with a static library for each module, and `modules.json`, which maps each module's
  * exported names to their names in its library.
+ * @param {Compiler} compiler
+ * @param {string} root
+ * @param {Libraries} libraries
  */
 export function compileModules(compiler, root, libraries) {
   const inputs = [[root, ...Object.values(libraries)].map((path) => basename(path)), extensions, commonFlags];
@@ -68,6 +79,7 @@ export function compileModules(compiler, root, libraries) {
       const generated = ['pl_gram.c', 'plerrcodes.h', 'pl_reserved_kwlist_d.h', 'pl_unreserved_kwlist_d.h'];
       await compiler.make(step, ['-C', 'src/pl/plpgsql/src', ...generated], root);
       await compiler.make(step, ['-C', 'contrib/fuzzystrmatch', 'daitch_mokotoff.h'], root);
+      /** @type {Record<string, Record<string, string>>} */
       const table = {};
       const modules = Object.entries(listModules(root, libraries)).sort(([a], [b]) => (a < b ? -1 : 1));
       const groups = modules.map(([name, { files, flags }]) => ({
@@ -82,15 +94,20 @@ export function compileModules(compiler, root, libraries) {
       }));
       const objects = await compiler.library(step, root, 'modules.a', groups);
       for (const [i, { name }] of groups.entries())
-        table[name] = exportsOf(name, await compiler.symbols(step, objects[i]));
+        table[name] = exportsOf(name, await compiler.symbols(step, /** @type {string[]} */ (objects[i])));
       writeFileSync(join(step.directory, 'modules.json'), JSON.stringify(table));
     },
   );
 }
 
+/** @type {(module: string, symbol: string) => string} */
 const linkName = (module, symbol) => `${module.replaceAll('-', '_')}_${symbol}`;
 
-/** The server looks up a module's entry points, and for each SQL function `f` both `f` and `pg_finfo_f`. */
+/**
+ * The server looks up a module's entry points, and for each SQL function `f` both `f` and `pg_finfo_f`.
+ * @param {string} module
+ * @param {string[]} symbols
+ */
 function exportsOf(module, symbols) {
   const present = entryPoints.filter((symbol) => symbols.includes(linkName(module, symbol)));
   const functions = symbols
@@ -102,7 +119,11 @@ function exportsOf(module, symbols) {
   ]);
 }
 
-/** Returns the table that `compileModules` wrote into `directory`. */
+/**
+ * Returns the table that `compileModules` wrote into `directory`.
+ * @param {string} directory
+ * @returns {Record<string, Record<string, string>>}
+ */
 export function readModuleTable(directory) {
   return JSON.parse(readFileSync(join(directory, 'modules.json'), 'utf8'));
 }
@@ -131,7 +152,11 @@ const initdbFiles = [
   'src/fe_utils/string_utils.c',
 ];
 
-/** Returns a directory with `libpq.a`, which a replica uses to connect to its primary, and `initdb.a`. */
+/**
+ * Returns a directory with `libpq.a`, which a replica uses to connect to its primary, and `initdb.a`.
+ * @param {Compiler} compiler
+ * @param {string} root
+ */
 export function compileClients(compiler, root) {
   const inputs = [basename(root), libpqCommon, initdbFiles, commonFlags];
   return stage({ name: 'postgres-clients', title: 'Compiling libpq and initdb', inputs }, async (step) => {

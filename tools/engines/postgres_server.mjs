@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { sources, unpack } from './sources.mjs';
 import { stage } from './stage.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+
 /** Where a simulated machine has the engine's files. */
 export const prefix = '/usr/local/pgsql';
 
@@ -45,7 +47,10 @@ const configureArguments = [
 /** Makes each `CHECK_FOR_INTERRUPTS()` a point at which the runtime may preempt the process (hooks.c). */
 export const preemptionFlag = '-DInterruptPending=(*posix_interrupt_pending())';
 
-/** Returns the configured source tree, with the objects of the server and of initdb in it. */
+/**
+ * Returns the configured source tree, with the objects of the server and of initdb in it.
+ * @param {Compiler} compiler
+ */
 export function compileServer(compiler) {
   const inputs = [sources.postgres.sha256, compiler.identity, configureArguments, preemptionFlag];
   return stage(

@@ -4,6 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { dirname, join } from 'node:path';
 import { BuildError, print, sha256, stagesDirectory } from './stage.mjs';
 
+/** @import { Step } from './stage.mjs' */
+/** @typedef {{ title: string, version: string, debian: string, url: string, sha256: string }} Source */
+
 /** The releases that the engines are built from. `debian` is the source package with the same tarball. */
 export const sources = {
   postgres: {
@@ -36,9 +39,15 @@ export const sources = {
   },
 };
 
+/** @param {Source} source */
 const tarballOf = (source) => join(dirname(stagesDirectory), 'sources', source.sha256);
+/** @param {Source} source */
 const describe = (source) => `${source.title} ${source.version}`;
 
+/**
+ * @param {Source} source
+ * @param {Uint8Array} bytes
+ */
 function store(source, bytes) {
   mkdirSync(dirname(tarballOf(source)), { recursive: true });
   writeFileSync(tarballOf(source), bytes);
@@ -47,6 +56,7 @@ function store(source, bytes) {
 /**
  * Copies a local tarball, or the tarballs in a directory, into the cache. Each is recognized by its checksum.
  * Throws a `BuildError` if `path` has no pinned release.
+ * @param {string} path
  */
 export function addLocalSource(path) {
   if (!existsSync(path)) throw new BuildError(`--source ${path} does not exist.`);
@@ -66,7 +76,10 @@ export function addLocalSource(path) {
   );
 }
 
-/** Downloads a release into the cache, unless it is there. Throws a `BuildError` if that fails. */
+/**
+ * Downloads a release into the cache, unless it is there. Throws a `BuildError` if that fails.
+ * @param {Source} source
+ */
 export async function fetchSource(source) {
   const tarball = tarballOf(source);
   if (existsSync(tarball) && sha256(readFileSync(tarball)) === source.sha256) return;
@@ -78,7 +91,8 @@ export async function fetchSource(source) {
     if (!response.ok) throw new Error(`HTTP status ${response.status}`);
     bytes = Buffer.from(await response.arrayBuffer());
   } catch (error) {
-    throw new BuildError(`Cannot download ${source.url}: ${(error.cause ?? error).message}. ${fix}`);
+    const { cause, message } = /** @type {Error & { cause?: Error }} */ (error);
+    throw new BuildError(`Cannot download ${source.url}: ${cause?.message ?? message}. ${fix}`);
   }
   if (sha256(bytes) !== source.sha256)
     throw new BuildError(
@@ -87,7 +101,11 @@ export async function fetchSource(source) {
   store(source, bytes);
 }
 
-/** Unpacks a fetched release into the directory of the stage that `step` builds. */
+/**
+ * Unpacks a fetched release into the directory of the stage that `step` builds.
+ * @param {Step} step
+ * @param {Source} source
+ */
 export async function unpack(step, source) {
   await step.run('tar', ['-xf', tarballOf(source), '--strip-components=1']);
 }

@@ -21,15 +21,23 @@ export const stagesDirectory = join(
   'stages',
 );
 
-/** Prints a line for the user. */
+/**
+ * Prints a line for the user.
+ * @param {string} line
+ */
 export const print = (line) => process.stdout.write(`${line}\n`);
 
-/** Returns the SHA-256 of a string or of bytes, in hexadecimal. */
+/**
+ * Returns the SHA-256 of a string or of bytes, in hexadecimal.
+ * @param {string | Uint8Array} data
+ */
 export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
 
 /**
  * Returns the directory of a stage, after calling `build(step)` to fill it unless the cache has it. `inputs`
  * is JSON data, and must change whenever the result would. `title` describes the stage to the user.
+ * @param {{ name: string, title: string, inputs: unknown }} options
+ * @param {(step: Step) => Promise<void>} build
  */
 export async function stage({ name, title, inputs }, build) {
   const directory = join(stagesDirectory, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
@@ -49,14 +57,18 @@ export async function stage({ name, title, inputs }, build) {
   }
 }
 
-/** Waits until no other live process builds the same stage. Returns the function that releases the lock. */
+/**
+ * Waits until no other live process builds the same stage. Returns the function that releases the lock.
+ * @param {string} path
+ * @param {string} title
+ */
 async function lock(path, title) {
   for (let attempt = 0; ; attempt++) {
     try {
       writeFileSync(path, String(process.pid), { flag: 'wx' });
       return () => rmSync(path, { force: true });
     } catch (error) {
-      if (error.code !== 'EEXIST') throw error;
+      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EEXIST') throw error;
     }
     await sleep(1000);
     const owner = existsSync(path) ? Number(readFileSync(path, 'utf8')) : undefined;
@@ -66,21 +78,26 @@ async function lock(path, title) {
   }
 }
 
+/** @param {number} pid */
 function isAlive(pid) {
   try {
     return pid > 0 && process.kill(pid, 0);
   } catch (error) {
-    return error.code === 'EPERM';
+    return /** @type {NodeJS.ErrnoException} */ (error).code === 'EPERM';
   }
 }
 
 /** A stage while it is built. It runs commands, keeps their output in a log and prints the progress. */
-class Step {
+export class Step {
   /** How far the stage is, such as `12 of 80 files`. It is printed at intervals. */
   progress = 'running';
   #startedMs = Date.now();
   #timer;
 
+  /**
+   * @param {string} directory
+   * @param {string} title
+   */
   constructor(directory, title) {
     this.directory = directory;
     this.title = title;
@@ -101,6 +118,10 @@ class Step {
   /**
    * Runs a command, by default in the stage's directory, and returns its standard output. `onOutput` receives
    * that output as it arrives. Throws a `BuildError` with the end of the error output if the command fails.
+   * @param {string} command
+   * @param {string[]} args
+   * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, onOutput?: (text: string) => void }} [options]
+   * @returns {Promise<string>}
    */
   run(command, args, { cwd = this.directory, env = process.env, onOutput } = {}) {
     return new Promise((resolve, reject) => {

@@ -8,6 +8,8 @@ import { cFiles } from './compiler.mjs';
 import { sources, unpack } from './sources.mjs';
 import { stage } from './stage.mjs';
 
+/** @import { Compiler } from './compiler.mjs' */
+
 const common = [
   '-std=gnu11',
   '-fno-strict-aliasing',
@@ -15,6 +17,7 @@ const common = [
   '-DVALKEYMODULE_ATTR_COMMON=__attribute__((weak))',
   ...threadLocalFlags,
 ];
+/** @param {string[]} directories */
 const includes = (...directories) => directories.map((directory) => `-I${directory}`);
 
 /** The flags of each part, as in Valkey's makefiles. */
@@ -31,13 +34,17 @@ const flags = {
   numbers: [...common, '-DHDR_MALLOC_INCLUDE="hdr_redis_malloc.h"'],
 };
 
+/** @param {string} root */
 function serverFiles(root) {
   const makefile = readFileSync(join(root, 'src/Makefile'), 'utf8').replaceAll('\\\n', ' ');
-  const lists = makefile.match(/^ENGINE_(SERVER|TRACE)_OBJ = .*/gm).join(' ');
+  const lists = /** @type {string[]} */ (makefile.match(/^ENGINE_(SERVER|TRACE)_OBJ = .*/gm)).join(' ');
   return [...lists.matchAll(/(\S+)\.o\b/g)].map(([, name]) => `src/${name}.c`);
 }
 
-/** Returns the source tree, with `server.a` and `dependencies.a` in it. */
+/**
+ * Returns the source tree, with `server.a` and `dependencies.a` in it.
+ * @param {Compiler} compiler
+ */
 function compile(compiler) {
   const inputs = [sources.valkey.sha256, compiler.identity, flags];
   return stage({ name: 'valkey', title: 'Compiling Valkey', inputs }, async (step) => {
@@ -69,8 +76,9 @@ const luaEntryPoints = ['ValkeyModule_OnLoad_lua', 'ValkeyModule_OnUnload_lua'];
 
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const valkey = {
-  sources: [sources.valkey],
+  sources: /** @type {const} */ ([sources.valkey]),
   tools: ['gzip'],
+  /** @param {Compiler} compiler */
   async build(compiler) {
     const tree = await compile(compiler);
     const server = await link(compiler, 'valkey-server', {

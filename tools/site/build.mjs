@@ -11,9 +11,15 @@ const { base } = parseArgs({ options: { base: { type: 'string', default: '/' } }
 if (!/^\/(?:.*\/)?$/.test(base)) fail(`--base: expected a path that begins and ends with /, got "${base}"`);
 const here = join(root, 'tools/site');
 const pages = join(here, 'dist');
+/** @param {string[]} path */
 const read = (...path) => readFileSync(join(...path), 'utf8');
+/** @type {{ version: string, description: string, exports: Record<string, { types?: string }> }} */
 const manifest = JSON.parse(read(root, 'package.json'));
 
+/**
+ * @param {string} path
+ * @param {string} text
+ */
 function write(path, text) {
   mkdirSync(join(pages, path, '..'), { recursive: true });
   writeFileSync(join(pages, path), text);
@@ -25,7 +31,9 @@ function copyDocuments() {
     recursive: true,
     filter: (path) => !path.endsWith('.md'),
   });
-  const inDocs = readdirSync(join(root, 'docs'), { recursive: true }).map((name) => join('docs', name));
+  const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map((name) =>
+    join('docs', name),
+  );
   for (const path of ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...inDocs].filter((name) =>
     name.endsWith('.md'),
   ))
@@ -64,15 +72,17 @@ function exampleSources() {
 async function buildReference() {
   // Import dynamically, because reference.mjs needs TypeDoc, which is not installed until `install` has run.
   const { writeReference } = await import('./reference.mjs');
-  const entries = Object.entries(manifest.exports)
-    .filter(([, { types }]) => types !== undefined)
-    .map(([path, { types }]) => ({ text: `detcd${path.slice(1)}`, file: join(root, types) }));
+  const entries = Object.entries(manifest.exports).flatMap(([path, { types }]) =>
+    types === undefined ? [] : [{ text: `detcd${path.slice(1)}`, file: join(root, types) }],
+  );
+  /** @param {string} text */
   const pageOf = (text) => text.replace('/', '-');
   const files = Object.fromEntries(entries.map(({ text, file }) => [pageOf(text), file]));
   if (!(await writeReference(pages, files))) fail('the API reference is incomplete: fix the warnings above');
   return entries.map(({ text }) => ({ text, link: `/reference/${pageOf(text)}` }));
 }
 
+/** @param {{ text: string, link: string }[]} reference */
 function sidebar(reference) {
   const [, ...sections] = read(root, 'docs/README.md').split('\n## ');
   const groups = sections.map((section) => ({
@@ -96,7 +106,7 @@ run('npm', ['pack', '--loglevel=error', '--pack-destination', join(pages, 'publi
   stdio: ['ignore', 'ignore', 'inherit'],
 });
 const home = read(root, 'dist/viz/index.html');
-const [icon] = /data:image[^"]*/.exec(home);
+const [icon] = /data:image[^"]*/.exec(home) ?? fail('dist/viz/index.html has no icon');
 const config = {
   title: 'detcd',
   description: manifest.description,

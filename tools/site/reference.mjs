@@ -3,6 +3,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { Application, Converter, ReflectionKind } from 'typedoc';
 
+/** @import { Logger, ProjectReflection, ReferenceType } from 'typedoc' */
+
 /**
  * Types that occur in public declarations but that callers never name, so the package does not export them.
  * TypeDoc warns if an entry in this list is no longer needed.
@@ -41,6 +43,8 @@ const implementationTypes = [
  * Writes one Markdown page per entry point into `pages/reference`. `entries` maps each page's name to a
  * declaration file. Returns false if TypeDoc reports anything, such as an undocumented export, an unexported
  * type or an invalid link.
+ * @param {string} pages
+ * @param {Record<string, string>} entries
  */
 export async function writeReference(pages, entries) {
   const folder = join(pages, 'entries');
@@ -49,6 +53,7 @@ export async function writeReference(pages, entries) {
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   const entryPoints = Object.entries(entries).map(([name, types]) => {
     const file = join(folder, `${name}.d.ts`);
+    /** @param {string} path */
     const specifier = (path) =>
       relative(folder, path)
         .replaceAll('\\', '/')
@@ -113,6 +118,8 @@ export async function writeReference(pages, entries) {
  * entry point exports. Those exports are wrappers that are declared only as `typeof original` (see
  * sim/services/etcd/workload/recipes.ts). The reference therefore documents the originals, whose declarations have the
  * full signatures.
+ * @param {string} types
+ * @returns {[name: string, file: string][]}
  */
 function recipesOf(types) {
   const wrappers = /^export \* from '(.*\/recipes)\.ts'/m.exec(readFileSync(types, 'utf8'))?.[1];
@@ -120,16 +127,23 @@ function recipesOf(types) {
   const file = join(dirname(types), `${wrappers}.d.ts`);
   const text = readFileSync(file, 'utf8');
   return [...text.matchAll(/^export declare const (\w+): typeof (\w+)\.\1;/gm)].map(([, name, module]) => [
-    name,
-    join(dirname(file), new RegExp(`import \\* as ${module} from '(.*)'`).exec(text)[1]),
+    /** @type {string} */ (name),
+    join(
+      dirname(file),
+      /** @type {RegExpExecArray & [string, string]} */ (
+        new RegExp(`import \\* as ${module} from '(.*)'`).exec(text)
+      )[1],
+    ),
   ]);
 }
 
 /**
  * Removes two things from the reference: `this` parameters, which callers do not pass, and the names of
  * internal base types. Members inherited from an internal base type are then listed as the public type's own.
+ * @param {ProjectReflection} project
  */
 function omitImplementationDetails(project) {
+  /** @param {ReferenceType} type */
   const isPublic = (type) => type.reflection !== undefined || type.name === 'Error';
   for (const type of project.getReflectionsByKind(ReflectionKind.ClassOrInterface)) {
     if (type.extendedTypes?.every(isPublic) === false) type.typeHierarchy = undefined;
@@ -145,6 +159,8 @@ function omitImplementationDetails(project) {
 /**
  * Requires a docstring on every property of a class or interface. TypeDoc's own rule would also require one
  * on each field of an anonymous type, such as `status` in `{ status: 'ok' }`.
+ * @param {ProjectReflection} project
+ * @param {Logger} logger
  */
 function checkProperties(project, logger) {
   for (const property of project.getReflectionsByKind(ReflectionKind.Property)) {

@@ -5,22 +5,43 @@ import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { root } from '../setup.mjs';
+import { fail, root } from '../setup.mjs';
 import { measure, measureSwarm, newPath } from './measure.mjs';
 
+/** @typedef {Record<'name' | 'file' | 'original' | 'mutated', string> & { scenarioPrefix?: string }} Mutant */
+/**
+ * @typedef {object} BugSet
+ * @property {number} cpuSecondsMax
+ * @property {() => string[]} names
+ * @property {(checkout: string, name: string, cpuSecondsMax: number) => Promise<number | null>} search
+ */
+
+/** @param {string[]} args */
 const output = (...args) => execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
+/** @param {string} path */
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+/** @type {(checkout: string) => Mutant[]} */
 const mutantsOf = (checkout) => readJson(join(checkout, 'test/mutants/by_hand.json'));
 
-/** A command that ended by itself without the expected result would otherwise count as a missed bug. */
+/**
+ * A command that ended by itself without the expected result would otherwise count as a missed bug.
+ * @param {import('./measure.mjs').Measurement} result
+ * @param {string} name
+ */
 function checkWasKilled({ code, output: text }, name) {
   if (code !== null) throw new Error(`${name}: the search ended with code ${code}:\n${text}`);
   return null;
 }
 
-/** Returns a built copy of a checkout's command, with one mutant. */
+/**
+ * Returns a built copy of a checkout's command, with one mutant.
+ * @param {string} checkout
+ * @param {string} name
+ */
 async function buildMutant(checkout, name) {
-  const { file, original, mutated } = mutantsOf(checkout).find((each) => each.name === name);
+  const { file, original, mutated } =
+    mutantsOf(checkout).find((each) => each.name === name) ??
+    fail(`${checkout} has no mutant "${name}" in test/mutants/by_hand.json, so it cannot be compared.`);
   const copy = newPath();
   for (const part of ['bin', 'cli', 'core', 'scenarios', 'sim', 'package.json', 'tsconfig.base.json'])
     cpSync(join(checkout, part), join(copy, part), { recursive: true });
@@ -39,6 +60,7 @@ async function buildMutant(checkout, name) {
   return copy;
 }
 
+/** @type {Record<'programs' | 'known' | 'mutants', BugSet>} */
 export const bugSets = {
   programs: {
     cpuSecondsMax: 12,
@@ -51,10 +73,11 @@ export const bugSets = {
   },
   known: {
     cpuSecondsMax: 20,
-    names: () =>
-      JSON.parse(output('bin/detcd.mjs', 'bugs', '--json')).bugs.flatMap(({ id, script }) =>
-        script ? [id] : [],
-      ),
+    names() {
+      /** @type {{ bugs: { id: string, script: object | null }[] }} */
+      const { bugs } = JSON.parse(output('bin/detcd.mjs', 'bugs', '--json'));
+      return bugs.flatMap(({ id, script }) => (script ? [id] : []));
+    },
     async search(checkout, name, cpuSecondsMax) {
       const args = ['bin/detcd.mjs', 'bugs', 'hunt', name, '--jobs', '1', '--seeds', '1000000'];
       const result = await measure(checkout, args, { cpuSecondsMax });
@@ -75,7 +98,11 @@ export const bugSets = {
   },
 };
 
-/** Runs the fixed twin of every program on `seeds` seeds, and returns the number of runs and of failures. */
+/**
+ * Runs the fixed twin of every program on `seeds` seeds, and returns the number of runs and of failures.
+ * @param {string} checkout
+ * @param {number} seeds
+ */
 export async function runTwins(checkout, seeds) {
   const out = newPath();
   const result = await measure(checkout, [
@@ -88,6 +115,7 @@ export async function runTwins(checkout, seeds) {
     out,
   ]);
   if (!existsSync(out)) throw new Error(`the twins did not run:\n${result.output}`);
+  /** @type {{ falsePositives: unknown[] }[]} */
   const cases = readJson(out);
   return {
     runs: cases.length * seeds,

@@ -30,23 +30,26 @@ Measures how long a verdict takes. By default it measures all parts, which takes
 With --against, the command fails if this checkout finds fewer bugs of a set, or has more false positives.`;
 
 const print = (line = '') => process.stdout.write(`${line}\n`);
+/** @type {(name: string, cells: (string | number)[]) => void} */
 const printRow = (name, cells) =>
   print(name.padEnd(46) + cells.map((cell) => String(cell).padStart(12)).join(''));
+/** @param {number | null} seconds */
 const formatSeconds = (seconds) => (seconds === null || seconds === Infinity ? 'missed' : seconds.toFixed(1));
 const twinSeeds = 5;
 
 function parseOptions() {
-  const text = { type: 'string' };
+  const text = /** @type {const} */ ({ type: 'string' });
   const options = {
     against: text,
     every: text,
     seeds: text,
     lanes: text,
     out: text,
-    help: { type: 'boolean' },
+    help: /** @type {const} */ ({ type: 'boolean' }),
   };
   try {
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
+    /** @type {(name: 'every' | 'seeds' | 'lanes', otherwise: number) => number} */
     const count = (name, otherwise) => {
       const given = String(values[name] ?? otherwise);
       if (!/^[1-9]\d*$/.test(given)) throw new Error(`--${name} ${given}: expected a whole number from 1.`);
@@ -63,11 +66,14 @@ function parseOptions() {
       lanes: count('lanes', 1),
     };
   } catch (error) {
-    return fail(`${error.message}\n\n${usage}`);
+    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
   }
 }
 
-/** Returns the directory of a built checkout of `ref`, which may already be one. */
+/**
+ * Returns the directory of a built checkout of `ref`, which may already be one.
+ * @param {string} ref
+ */
 function checkoutOf(ref) {
   const isDirectory = existsSync(join(ref, 'package.json'));
   const folder = isDirectory ? resolve(ref) : newPath();
@@ -87,24 +93,36 @@ function checkoutOf(ref) {
   return folder;
 }
 
-/** Measures each checkout in turn. The order depends on `turn`, so that neither always goes first. */
+/**
+ * Measures each checkout in turn. The order depends on `turn`, so that neither always goes first.
+ * @template T
+ * @param {number} turn
+ * @param {(checkout: string) => Promise<T>} work
+ */
 async function alternate(turn, work) {
+  /** @type {T[]} */
   const results = [];
-  const order = [...checkouts.keys()];
-  for (const index of turn % 2 === 0 ? order : order.reverse()) results[index] = await work(checkouts[index]);
+  const order = [...checkouts.entries()];
+  for (const [index, checkout] of turn % 2 === 0 ? order : order.reverse())
+    results[index] = await work(checkout);
   return results;
 }
 
-/** A missed bug counts as infinitely slow. */
+/**
+ * A missed bug counts as infinitely slow.
+ * @param {(number | null)[]} values
+ */
 function median(values) {
   const sorted = values.map((each) => each ?? Infinity).sort((a, b) => Number(a > b) - Number(a < b));
-  return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
+  return ((sorted[(sorted.length - 1) >> 1] ?? NaN) + (sorted[sorted.length >> 1] ?? NaN)) / 2;
 }
 
+/** @param {import('./bug_sets.mjs').BugSet} set */
 async function searchSet({ names, search, cpuSecondsMax }, every = 1) {
   const waiting = names()
     .filter((_, index) => index % every === 0)
     .entries();
+  /** @type {Record<string, (number | null)[]>} */
   const bugs = {};
   const lane = async () => {
     for (const [turn, name] of waiting) {
@@ -113,17 +131,23 @@ async function searchSet({ names, search, cpuSecondsMax }, every = 1) {
     }
   };
   await Promise.all(Array.from({ length: options.lanes }, lane));
-  const columns = checkouts.map((_, index) => Object.values(bugs).map((each) => each[index]));
+  const columns = checkouts.map((_, index) => Object.values(bugs).map((each) => each[index] ?? null));
   const found = columns.map((column) => column.filter((each) => each !== null).length);
   const medianCpuSeconds = columns.map(median);
-  printRow(`found of ${columns[0].length}, in ${cpuSecondsMax} CPU s each`, found);
+  printRow(`found of ${Object.keys(bugs).length}, in ${cpuSecondsMax} CPU s each`, found);
   printRow('median CPU s to the first failure', medianCpuSeconds.map(formatSeconds));
   return { cpuSecondsMax, found, medianCpuSeconds, bugs };
 }
 
-/** Prints one row for each field of the checkouts' results, and returns the rows. */
+/**
+ * Prints one row for each field of the checkouts' results, and returns the rows.
+ * @template {string} Field
+ * @param {Record<NoInfer<Field>, number>[]} results
+ * @param {Record<Field, string>} labels
+ */
 function tabulate(results, labels) {
-  const rows = Object.keys(labels).map((field) => [field, results.map((each) => each[field])]);
+  const fields = /** @type {Field[]} */ (Object.keys(labels));
+  const rows = fields.map((field) => /** @type {const} */ ([field, results.map((each) => each[field])]));
   for (const [field, cells] of rows)
     printRow(
       labels[field],
@@ -132,6 +156,7 @@ function tabulate(results, labels) {
   return Object.fromEntries(rows);
 }
 
+/** @param {string} checkout */
 async function catalogue(checkout) {
   const { runs, cpuSeconds } = await measureSwarm(checkout, [
     '--jobs',
@@ -146,6 +171,7 @@ async function catalogue(checkout) {
   };
 }
 
+/** @param {string} checkout */
 async function billing(checkout) {
   // Inside the checkout, `detcd` resolves to the checkout itself.
   const folder = join(checkout, 'runs/verdict-billing');
@@ -156,7 +182,10 @@ async function billing(checkout) {
   return result;
 }
 
-/** A passing scenario for each runtime, and its directory. */
+/**
+ * A passing scenario for each runtime, and its directory.
+ * @type {Record<string, [folder: string, ...args: string[]]>}
+ */
 const runtimes = {
   "detcd's etcd": ['.', 'leader-isolated'],
   callback: ['.', 'zookeeper'],
@@ -168,14 +197,21 @@ const runtimes = {
   'upstream etcd': ['.', 'calm-days', '--etcd', 'v3.6.18'],
 };
 
-/** Runs a swarm for a while, and prints its rates. */
+/**
+ * Runs a swarm for a while, and prints its rates.
+ * @param {string} name
+ * @param {string} folder
+ * @param {string[]} args
+ */
 async function printRates(name, folder, args) {
   const { runs, cpuSeconds, wallSeconds, peakMegabytes, output } = await measureSwarm(root, args, {
     cwd: join(root, folder),
   });
   const passed = runs.filter((each) => each.passed);
-  if (passed.length === 0)
-    return print(`${name}: skipped: ${runs[0]?.failures[0]?.message ?? output.trim()}`) && null;
+  if (passed.length === 0) {
+    print(`${name}: skipped: ${runs[0]?.failures[0]?.message ?? output.trim()}`);
+    return null;
+  }
   const rates = {
     seedsPerSecond: runs.length / wallSeconds,
     seedsPerCpuSecond: runs.length / cpuSeconds,
@@ -191,6 +227,7 @@ async function printRates(name, folder, args) {
 
 const rateHeadings = ['seeds/s', 'seeds/CPU s', 'virtual s', 'peak MB'];
 
+/** @type {Record<string, () => Promise<object>>} */
 const parts = {
   programs: () => searchSet(bugSets.programs),
   known: () => searchSet(bugSets.known),
@@ -213,6 +250,7 @@ const parts = {
       peakMegabytes: 'peak MB',
     }),
   async runtimes() {
+    /** @type {Record<string, object | null>} */
     const results = {};
     for (const [name, [folder, ...args]] of Object.entries(runtimes)) {
       // The first command fills the caches of compilers and database setups.
@@ -222,6 +260,7 @@ const parts = {
     return results;
   },
   async scaling() {
+    /** @type {Record<number, object | null>} */
     const results = {};
     for (let jobs = 1; jobs <= availableParallelism(); jobs *= 2)
       results[jobs] = await printRates(`--jobs ${jobs}`, '.', [
@@ -245,18 +284,22 @@ const checkouts = [...(options.against === undefined ? [] : [checkoutOf(options.
 if (options.chosen.some((name) => name === 'programs' || name === 'twins'))
   for (const cwd of checkouts)
     execFileSync(process.execPath, ['tools/bugs/main.mjs', 'classic', '--seeds', '0'], { cwd });
+/** @type {Record<string, object | undefined>} */
 const results = {};
 for (const name of options.chosen) {
   print();
   const compared = options.against === undefined ? [] : ['before', 'now'];
   printRow(name.toUpperCase(), name === 'runtimes' || name === 'scaling' ? rateHeadings : compared);
-  results[name] = await parts[name]();
+  results[name] = await parts[name]?.();
   mkdirSync(dirname(options.out), { recursive: true });
   writeFileSync(
     options.out,
     `${JSON.stringify({ node: process.version, against: options.against, results }, null, 2)}\n`,
   );
 }
-const isWorse = ({ found = [], failures = [] }) => found[1] < found[0] || failures[1] > failures[0];
+/** @type {(counts: number[]) => number} */
+const change = ([before = 0, now = before]) => now - before;
+/** @param {{ found?: number[], failures?: number[] }} [result] */
+const isWorse = ({ found = [], failures = [] } = {}) => change(found) < 0 || change(failures) > 0;
 const worse = Object.keys(results).filter((name) => isWorse(results[name]));
 if (worse.length > 0) fail(`worse than ${options.against} in: ${worse.join(', ')}`);

@@ -6,8 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
+/** @typedef {{ cpuSecondsMax?: number, isDone?: () => boolean, env?: NodeJS.ProcessEnv }} MeasureOptions */
+/** @typedef {Record<'cpuSeconds' | 'wallSeconds' | 'peakMegabytes', number>} Usage */
+/** @typedef {Usage & { code: number | null, output: string }} Measurement */
+
 /** A temporary directory, which is deleted at exit. */
 export const scratch = mkdtempSync(join(tmpdir(), 'detcd-verdict-'));
+/** @type {Set<import('node:child_process').ChildProcess>} */
 const children = new Set();
 let folderCount = 0;
 process.on('exit', () => {
@@ -23,6 +28,10 @@ export const newPath = () => join(scratch, String(++folderCount));
  * Runs `node ARGS` in `cwd`. It kills the process once that has used `cpuSecondsMax`, or once `isDone()` is
  * true. The result has the exit `code` (null if it was killed), `cpuSeconds`, `wallSeconds`, `peakMegabytes`
  * and `output`.
+ * @param {string} cwd
+ * @param {string[]} args
+ * @param {MeasureOptions} [options]
+ * @returns {Promise<Measurement>}
  */
 export function measure(cwd, args, { cpuSecondsMax = Infinity, isDone = () => false, env = {} } = {}) {
   const startMs = performance.now();
@@ -33,10 +42,10 @@ export function measure(cwd, args, { cpuSecondsMax = Infinity, isDone = () => fa
   });
   children.add(child);
   const result = { cpuSeconds: 0, peakMegabytes: 0, output: '' };
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (result.output += text));
-  createInterface({ input: child.stdio[3] }).on('line', (line) => {
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (result.output += text));
+  createInterface({ input: /** @type {NodeJS.ReadableStream} */ (child.stdio[3]) }).on('line', (line) => {
     if (child.killed) return;
-    [result.cpuSeconds, result.peakMegabytes] = line.split(' ').map(Number);
+    [result.cpuSeconds = 0, result.peakMegabytes = 0] = line.split(' ').map(Number);
     if (result.cpuSeconds >= cpuSecondsMax || isDone()) child.kill('SIGKILL');
   });
   return new Promise((resolve) =>
@@ -47,14 +56,23 @@ export function measure(cwd, args, { cpuSecondsMax = Infinity, isDone = () => fa
   );
 }
 
-/** Returns the runs that a swarm has written to the directory `out` so far. */
+/**
+ * Returns the runs that a swarm has written to the directory `out` so far.
+ * @param {string} out
+ * @returns {import('../../sim/search/swarm.ts').SwarmResult[]}
+ */
 export function runsIn(out) {
   const path = join(out, 'results.jsonl');
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(1, -1) : [];
   return lines.map((line) => JSON.parse(line));
 }
 
-/** Measures `detcd swarm ARGS` of a checkout. The result also has its `runs`. */
+/**
+ * Measures `detcd swarm ARGS` of a checkout. The result also has its `runs`.
+ * @param {string} checkout
+ * @param {string[]} args
+ * @param {MeasureOptions & { stopsOnFailure?: boolean, cwd?: string }} [options]
+ */
 export async function measureSwarm(
   checkout,
   args,
