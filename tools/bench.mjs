@@ -49,7 +49,7 @@ const benchmarks = {
   },
   hunt: {
     purpose: "runs until a random search finds each of etcd's known bugs; updates the record",
-    targets: ['program'],
+    targets: ['modules', 'program'],
     entry: 'tools/hunt.mjs',
   },
   mutants: {

@@ -20,17 +20,6 @@ export interface HuntReport {
   readonly findings: readonly HuntResult[];
 }
 
-/**
- * Returns a copy of the report `last` in which `findings` replace the results for the same bugs. Findings for
- * other bugs are appended.
- */
-export function mergeHuntResults(last: HuntReport, findings: readonly HuntResult[]): HuntReport {
-  const updated = new Map(findings.map((finding) => [finding.bug, finding]));
-  const kept = last.findings.map((finding) => updated.get(finding.bug) ?? finding);
-  const known = new Set(last.findings.map(({ bug }) => bug));
-  return { ...last, findings: [...kept, ...findings.filter(({ bug }) => !known.has(bug))] };
-}
-
 /** Returns the names of the scenarios to search: those that the script lists, or else the whole catalogue. */
 export function scenariosToSearch({ hunt }: Pick<BugScript, 'hunt'>): readonly string[] {
   return hunt.length > 0 ? hunt : catalogue.map(({ name }) => name);

@@ -5,7 +5,6 @@ import {
   type HuntResult,
   isCaught,
   medianRuns,
-  mergeHuntResults,
   scenariosToSearch,
 } from '../../scenarios/bugs/hunt.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
@@ -19,15 +18,6 @@ const finding = (runs: number, isFound = true): HuntResult => ({
 });
 
 describe('a hunt', () => {
-  it('of some bugs keeps the results of the others', () => {
-    const after = (runs: number, bug: string): HuntResult => ({ bug, runs, found: null, wallMs: 1 });
-    const last = { date: '2026-01-02', command: 'all', findings: [after(1, 'a'), after(2, 'b')] };
-    expect(mergeHuntResults(last, [after(3, 'c'), after(4, 'a')])).toEqual({
-      ...last,
-      findings: [after(4, 'a'), after(2, 'b'), after(3, 'c')],
-    });
-  });
-
   it('runs every scenario with one seed before moving to the next seed', () => {
     const runs = [...swarmRuns(huntPlan({ hunt: ['one', 'two'] }, 5))];
     expect(runs.map(({ scenario, seed }) => `${scenario} ${seed}`)).toEqual([
