@@ -24,7 +24,7 @@ export { grouped } from '../sim/base/format_values.ts';
 export { failureReason } from '../sim/files/errors.ts';
 export { formatViolation, plural } from '../sim/report/format.ts';
 export { namesFile } from '../sim/load/loader.ts';
-export { readResults, resultsFiles } from '../sim/files/swarm_results.ts';
+export { readResults, resultsFiles } from '../sim/files/results_files.ts';
 export { parseTestPath } from '../sim/load/test_file.ts';
 export { UsageError } from '../sim/base/usage_error.ts';
 export { packageOf } from '../sim/runtimes/node/files.ts';

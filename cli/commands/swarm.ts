@@ -47,7 +47,7 @@ import {
   resultsFileName,
   resultsFiles,
   ResultsWriter,
-} from '../../sim/files/swarm_results.ts';
+} from '../../sim/files/results_files.ts';
 import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';

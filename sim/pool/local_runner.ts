@@ -9,7 +9,7 @@ import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import { createViolation } from '../trace/violation.ts';
 import { findDivergence } from './confirm.ts';
-import { isDebugging } from '../report/failure.ts';
+import { isDebugging } from '../report/test_failure.ts';
 import { optionsFor } from './swarm_runs.ts';
 import type { RunSettings } from './worker_pool.ts';
 

@@ -33,7 +33,7 @@ import { claimDirectory, reportIn, textWithoutCredentials } from '../files/run_f
 import { overridesSchema } from '../load/run_overrides.ts';
 import { sourceOf } from '../load/scenario_file.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
-import { explainFailure, isDebugging } from '../report/failure.ts';
+import { explainFailure, isDebugging } from '../report/test_failure.ts';
 import { ownFileHint } from '../load/test_file.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';

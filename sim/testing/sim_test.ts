@@ -17,7 +17,7 @@ import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
-import { isDebugging } from '../report/failure.ts';
+import { isDebugging } from '../report/test_failure.ts';
 import { activeCollector } from '../load/test_file.ts';
 import { recordOutcome, type TestOutcome } from '../report/suite_index.ts';
 import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';

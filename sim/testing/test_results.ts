@@ -12,7 +12,7 @@ import type { SessionLine, SessionSource } from '../search/swarm_results.ts';
 import { createViolation } from '../trace/violation.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { claimDirectory } from '../files/run_files.ts';
-import { readResults, resultsFileName, ResultsWriter } from '../files/swarm_results.ts';
+import { readResults, resultsFileName, ResultsWriter } from '../files/results_files.ts';
 
 export interface TestResultsOptions {
   /** The directory to use, unless another test owns it. `owner` identifies this test. */

@@ -1,7 +1,7 @@
 /** Decides which seeds a `simTest` runs, and on how many threads, from its options and the environment. */
 import { UsageError } from '../base/usage_error.ts';
 import type { Shard } from '../search/swarm.ts';
-import { parseShard } from '../files/swarm_results.ts';
+import { parseShard } from '../files/results_files.ts';
 
 /** The most threads that an option, a flag or a variable may ask for. */
 export const jobsMax = 1024;

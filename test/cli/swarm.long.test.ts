@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readResults } from '../../sim/files/swarm_results.ts';
+import { readResults } from '../../sim/files/results_files.ts';
 import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere, detcdIn, type CliResult } from './run_here.ts';
 

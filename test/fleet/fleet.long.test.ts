@@ -14,7 +14,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { Database } from '../../fleet/database.ts';
 import { type Batch, type Campaign, finish, type Job, seedRangeOf, submit, take } from '../../fleet/queue.ts';
 import { reportOf } from '../../fleet/report.ts';
-import { readResults } from '../../sim/files/swarm_results.ts';
+import { readResults } from '../../sim/files/results_files.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { bin, detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';

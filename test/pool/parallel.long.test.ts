@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { readResults } from '../../sim/files/swarm_results.ts';
+import { readResults } from '../../sim/files/results_files.ts';
 import { bin, detcdIn } from '../cli/run_here.ts';
 import { installIn } from '../search/swarm/my_scenario.ts';
 import { root } from '../tidy/sources.ts';

@@ -7,7 +7,7 @@ import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CoreShare } from '../../sim/pool/core_share.ts';
 import { type SeedSearch, searchSeeds } from '../../sim/pool/seed_search.ts';
-import { readResults, resultsFiles } from '../../sim/files/swarm_results.ts';
+import { readResults, resultsFiles } from '../../sim/files/results_files.ts';
 import { TestProgress } from '../../sim/testing/test_progress.ts';
 import { TestResults } from '../../sim/testing/test_results.ts';
 import { jobsOfEnvironment, seedsOfTest } from '../../sim/testing/test_seeds.ts';

@@ -13,7 +13,8 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { node, none, scenario } from 'detcd';
 
-/** @import { NodeOptions, NodeService, RunState, Scenario, Violation } from 'detcd' */
+/** @import { NodeOptions, RunState, Scenario, Violation } from 'detcd' */
+/** @import { NodeService } from 'detcd/extend' */
 /** @typedef {(file: string, options?: NodeOptions) => NodeService} Program */
 
 /**

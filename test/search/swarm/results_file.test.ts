@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { resultsPath } from '../../../cli/commands/swarm.ts';
 import { collect, exitCodeOf, formatSwarmReport, swarmPage } from '../../../sim/report/swarm_report.ts';
-import { readResults, ResultsWriter } from '../../../sim/files/swarm_results.ts';
+import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { failing, result } from './results.ts';
 import { verbatim } from '../../../sim/base/message.ts';
