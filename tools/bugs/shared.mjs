@@ -1,5 +1,5 @@
 /**
- * What the cases have in common. A case is a directory with its programs and two scenario files:
+ * The helpers that the cases share. A case is a directory with its programs and two scenario files:
  *
  *     buggy.mjs   exports the buggy scenario by default, `variant(isFixed)` and `isExpected(violation, run)`
  *     fixed.mjs   exports the twin, in which the bug is fixed

@@ -81,7 +81,7 @@ export async function createCompiler(jobs) {
   const inputs = [emscriptenVersion, baseFlags, llvm, sysroot, systemLibraries];
   const bin = await stage({ name: 'compiler', title: 'Preparing the compiler', inputs }, async (step) => {
     await step.run('embuilder', ['build', ...systemLibraries]);
-    // What the C library imports is not an error when `configure` links a test program. Anything else is.
+    // A symbol that the C library imports is not an error when `configure` links a test program. Anything else is.
     const archives = ['libc.a', 'libcompiler_rt.a'].map((name) => join(libraries, name));
     /** @param {string} flag */
     const nm = (flag) => step.run(join(llvm, 'llvm-nm'), [flag, '--just-symbol-name', ...archives]);
@@ -127,7 +127,7 @@ export function cFiles(root, directory, except = []) {
 }
 
 export class Compiler {
-  /** What decides the compiler's output, as an input of stages. */
+  /** The settings that decide the compiler's output, as an input of stages. */
   identity = [emscriptenVersion, baseFlags];
 
   /**

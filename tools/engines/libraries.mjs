@@ -39,7 +39,7 @@ export function compileLibcrypto(compiler) {
   });
 }
 
-/** What util-linux's configure script would find. It is not run, because it tests for a hundred programs. */
+/** The features that util-linux's configure script would find. It is not run, because it tests for a hundred programs. */
 const uuidFeatures = `
   DECL__SC_HOST_NAME_MAX DIRFD ERR_H ERRX MEMPCPY NANOSLEEP REALLOCARRAY SRANDOM STDLIB_H STRNCHR STRNDUP STRNLEN SYS_FILE_H
   SYS_TIME_H SYSCONF UNISTD_H USLEEP`
