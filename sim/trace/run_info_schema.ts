@@ -180,7 +180,14 @@ const runInfo = z.object({
   input: z.optional(text),
   faultSchedule: arrayOf(z.object({ atNs: count, kind: name })),
   lanes: arrayOf(
-    z.object({ kind: name, name, group: name.optional(), service: name.optional(), target: name.optional() }),
+    z.object({
+      id: count,
+      kind: name,
+      name,
+      group: name.optional(),
+      service: name.optional(),
+      target: name.optional(),
+    }),
   ),
   verdict: z.object({
     passed: flag,

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { readImports } from '../../cli/data_directory/import_directory.ts';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
-import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { loader } from '../../cli/shared/run_selection.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import type { VirtualMachine } from '../../sim/run/machines/machine.ts';
 import { openRun } from '../../sim/run/run.ts';
@@ -18,7 +18,7 @@ import { detcdHere } from './run_here.ts';
 
 /** Runs a cluster in which a follower falls behind, and returns the directories after a power failure. */
 function runCluster(version: string): string[] {
-  const scenario = completeScenario(
+  const scenario = loader.loadObject(
     {
       name: 'directories',
       machines: { etcd: etcd({ version, snapshotCount: 10, triggeredFaults: false }) },

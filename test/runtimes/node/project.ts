@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
 import type { LogRecord } from '../../../sim/run/world/logs.ts';
 import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, RunState, Scenario } from '../../../sim/run/scenario/scenario.ts';
@@ -41,7 +41,7 @@ export function scenarioOf(files: Readonly<Record<string, string>>, fields: Fiel
     Object.keys(files).map((name) => [name.replace(/\..*/, ''), program(name)]),
   );
   const given = typeof fields === 'function' ? fields(program) : fields;
-  return completeScenario({ machines, nemesis: { faults: [] }, ...given }, join(folder, 'test.ts'));
+  return loader.loadObject({ machines, nemesis: { faults: [] }, ...given }, join(folder, 'test.ts'));
 }
 
 /** Runs the scenario that `scenarioOf` builds. In the result, `lines` has the text of each logged line. */
