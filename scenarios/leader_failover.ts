@@ -31,5 +31,5 @@ export const leaderFailover: EtcdScenario = {
     yield* nemesis.sleep(1000);
     nemesis.restart(second);
   },
-  sometimes: [{ goal: electedAfterPartition }, { goal: electedAfterCrash }],
+  sometimes: { [electedAfterPartition]: 'reported', [electedAfterCrash]: 'reported' },
 };

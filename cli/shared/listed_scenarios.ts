@@ -36,7 +36,7 @@ export const listedScenarios: readonly ListedScenario[] = [
     members,
     clients,
     durationMs,
-    sometimes: sometimes.map(({ goal }) => goal),
+    sometimes: Object.keys(sometimes ?? {}),
     ...(notOnUpstream !== null && { notOnUpstream }),
   };
 });

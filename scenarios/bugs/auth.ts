@@ -12,6 +12,7 @@ import { checkAuthAttempts } from '../workloads/auth.ts';
 import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { putAndAwaitExpiry, noFaults, putUntilOk, putAllUntilOk } from './steps.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const password = bytes('secret');
 
@@ -128,7 +129,6 @@ const authAppliedTwice: InjectedBug = {
         yield* client.sleep(200);
       },
       nemesis: restartFollower,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['auth-churn'],
@@ -169,7 +169,6 @@ const permissionsNotReloaded: InjectedBug = {
         yield* client.sleep(200);
       },
       nemesis: restartFollower,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['auth-churn'],
@@ -224,13 +223,12 @@ const tokensOffAfterSnapshot: InjectedBug = {
       },
       nemesis: leadAfterSnapshot,
       check: checkLeaseHolders,
-      sometimes: [
-        {
-          goal: 'a member caught up from a snapshot',
-          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-        },
-        { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-      ],
+      sometimes: {
+        'a member caught up from a snapshot': atEnd(
+          ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        ),
+        'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+      },
     },
     seed: '1',
     hunt: ['auth-trespass'],
@@ -285,7 +283,6 @@ const openEndAsSingleKey: InjectedBug = {
       },
       nemesis: noFaults,
       check: checkAuthAttempts,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['auth-trespass'],
@@ -334,7 +331,6 @@ const txnHalfChecked: InjectedBug = {
       },
       nemesis: noFaults,
       check: checkAuthAttempts,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['auth-trespass'],

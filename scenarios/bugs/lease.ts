@@ -15,6 +15,7 @@ import {
 import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { putWithLease, keepPutting, awaitExpiry, noFaults, putUntilOk } from './steps.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const heldMs = 2500;
 const ttlSeconds = 4;
@@ -61,12 +62,9 @@ const deposedLeaderRevokes: InjectedBug = {
         nemesis.releaseDisk(leader);
       },
       check: checkLeaseHolders,
-      sometimes: [
-        {
-          goal: 'another member became the leader',
-          when: ({ services }) => services.etcd.facts.leaderTerms > 1,
-        },
-      ],
+      sometimes: {
+        'another member became the leader': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+      },
     },
     seed: '1',
     hunt: ['hung-leader'],
@@ -125,7 +123,6 @@ const renewsBeforeApply: InjectedBug = {
         yield* nemesis.sleep(beginMs - 200);
         nemesis.slowDisk(nemesis.leader(), { syncMinMs: 300, syncMeanMs: 10 });
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['slow-apply'],
@@ -179,7 +176,6 @@ const renewsDeadLease: InjectedBug = {
         yield* nemesis.sleep(800);
         nemesis.release(followers, [leader]);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['lease-handovers'],
@@ -227,7 +223,6 @@ const checkpointsEnd: InjectedBug = {
         }
       },
       check: checkLeaseLifetimes,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['lease-handovers'],
@@ -274,7 +269,6 @@ const revokesInMapOrder: InjectedBug = {
         const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
         yield* nemesis.bounce(follower, 200);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['lease-handovers'],
@@ -321,7 +315,6 @@ const revokesLastOfBatch: InjectedBug = {
       },
       nemesis: noFaults,
       check: checkLeaseHolders,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['lease-handovers'],

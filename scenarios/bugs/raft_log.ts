@@ -55,7 +55,6 @@ const commitEarlierTerm: InjectedBug = {
         nemesis.heal();
         nemesis.partition([first, ally], far);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['one-entry-at-a-time'],
@@ -95,7 +94,6 @@ const respondBeforeFsync: InjectedBug = {
         yield* nemesis.sleep(300);
         yield* nemesis.bounce(follower, 200, 'drop');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['crash-storm', 'power-failure'],
@@ -135,7 +133,6 @@ const selfCountedAtAppend: InjectedBug = {
         yield* nemesis.until(() => !nemesis.isUp(1), 1000);
         nemesis.restart(1);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['all-alone', 'slow-disk'],
@@ -177,7 +174,6 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
         yield* nemesis.sleep(500);
         yield* nemesis.bounce(follower, 50, 'drop');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['long-way-back'],
@@ -216,7 +212,6 @@ const pageCountsAsAll: InjectedBug = {
         yield* nemesis.sleep(500);
         yield* nemesis.bounce(follower, 50, 'drop');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['replaced-machines'],
@@ -256,7 +251,6 @@ const heartbeatCommitUnclipped: InjectedBug = {
         yield* nemesis.sleep(300);
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['leader-isolated', 'minority-partition'],
@@ -305,7 +299,6 @@ const snapshotLeftByAckOnly: InjectedBug = {
         yield* nemesis.sleep(300);
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['long-way-back'],

@@ -45,7 +45,6 @@ const silentToLowerLeader: InjectedBug = {
         yield* nemesis.sleep(100);
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '2',
     hunt: ['one-kind-of-message'],
@@ -94,7 +93,6 @@ const silentToLowerPrevote: InjectedBug = {
         nemesis.crash(leader, 'drop');
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['one-kind-of-message'],
@@ -146,7 +144,6 @@ const twoPendingConfChanges: InjectedBug = {
         nemesis.restart(two);
         yield* nemesis.untilLeader(5000, leader);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['hasty-changes'],
@@ -203,7 +200,6 @@ const newLeaderForgetsConfChange: InjectedBug = {
         nemesis.restart(two);
         yield* nemesis.untilLeader(5000, next);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['hasty-changes'],
@@ -250,7 +246,6 @@ const ackBeforeConfChange: InjectedBug = {
         nemesis.partitionOneWay([leader], [one]);
         yield* nemesis.untilLeader(5000, leader);
       },
-      sometimes: [],
     },
     seed: '4',
     hunt: ['hasty-changes'],
@@ -297,7 +292,6 @@ const learnerRefusesVote: InjectedBug = {
         nemesis.wipeDisk(leader);
         yield* nemesis.untilLeader(3000, leader);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['membership-churn'],
@@ -336,7 +330,6 @@ const removalCommitsNothing: InjectedBug = {
         const [follower = 1] = nemesis.followers();
         yield* nemesis.admin('removeMember', follower, nemesis.leader());
       },
-      sometimes: [],
       check: checkPromptResponses,
     },
     seed: '1',
@@ -378,7 +371,6 @@ const messageToAnotherMember: InjectedBug = {
         nemesis.crash(lost, 'drop');
         yield* nemesis.addMember(3 + lost, 'addMember');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['replaced-machines'],

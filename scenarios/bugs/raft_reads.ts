@@ -35,7 +35,6 @@ const localReads: InjectedBug = {
         const [follower = 1] = nemesis.followers();
         nemesis.isolate(follower);
       },
-      sometimes: [],
     },
     seed: '3',
     hunt: ['minority-partition', 'leader-isolated'],
@@ -82,7 +81,6 @@ const readBeforeCommit: InjectedBug = {
         yield* nemesis.sleep(500);
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '2',
     hunt: ['crash-storm'],
@@ -156,7 +154,6 @@ const readContextByBytes: InjectedBug = {
         yield* nemesis.sleep(100);
         nemesis.heal();
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['one-kind-of-message'],
@@ -194,7 +191,6 @@ const leaseReads: InjectedBug = {
         yield* nemesis.sleep(500);
         nemesis.isolate(old);
       },
-      sometimes: [],
     },
     seed: '7',
     hunt: ['leader-isolated'],
@@ -231,7 +227,6 @@ const leaseWithoutCheckQuorum: InjectedBug = {
         yield* nemesis.sleep(500);
         nemesis.isolate(old);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['leader-isolated'],
@@ -273,7 +268,6 @@ const singletonReadsEarly: InjectedBug = {
         yield* nemesis.sleep(50);
         nemesis.restart(1);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['all-alone'],
@@ -315,7 +309,6 @@ const lockWithoutRecheck: InjectedBug = {
         yield* nemesis.sleep(4000);
         nemesis.heal();
       },
-      sometimes: [],
       check: checkLockRecipe,
     },
     seed: '14',

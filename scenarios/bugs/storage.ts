@@ -21,6 +21,7 @@ import {
   waitForKey,
   writer,
 } from './steps.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const indexBeforeData: InjectedBug = {
   id: 'index-before-data',
@@ -64,7 +65,6 @@ const indexBeforeData: InjectedBug = {
         nemesis.heal();
         yield* restartAfterCrash(nemesis, away);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['compaction-storm', 'failpoint-swarm'],
@@ -109,7 +109,6 @@ const defragForgetsIndex: InjectedBug = {
         nemesis.failpoint(defragmented, 'defragBeforeCopy');
         yield* restartAfterCrash(nemesis, defragmented);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['defrag-storm'],
@@ -147,12 +146,11 @@ const indexOfOldBackend: InjectedBug = {
         yield* nemesis.sleep(700);
         nemesis.heal();
       },
-      sometimes: [
-        {
-          goal: 'a snapshot replaced a member’s state',
-          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-        },
-      ],
+      sometimes: {
+        'a snapshot replaced a member’s state': atEnd(
+          ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        ),
+      },
     },
     seed: '1',
     hunt: ['long-way-back', 'watch-behind-snapshots'],
@@ -196,7 +194,6 @@ const txnReadsSkipped: InjectedBug = {
         });
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['defrag-storm'],
@@ -242,7 +239,6 @@ const partialTxn: InjectedBug = {
         yield* client.etcd.get(bytes('a'));
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['compaction-storm', 'failpoint-swarm'],
@@ -295,12 +291,11 @@ const defragRacesSnapshot: InjectedBug = {
         yield* nemesis.sleep(500);
         yield* nemesis.bounce(laggard, 200);
       },
-      sometimes: [
-        {
-          goal: 'a snapshot replaced a member’s state',
-          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-        },
-      ],
+      sometimes: {
+        'a snapshot replaced a member’s state': atEnd(
+          ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        ),
+      },
     },
     seed: '6',
     hunt: ['defrag-storm'],
@@ -340,12 +335,11 @@ const snapshotReleasedEarly: InjectedBug = {
         yield* nemesis.sleep(700);
         nemesis.heal();
       },
-      sometimes: [
-        {
-          goal: 'a snapshot replaced a member’s state',
-          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-        },
-      ],
+      sometimes: {
+        'a snapshot replaced a member’s state': atEnd(
+          ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        ),
+      },
     },
     seed: '1',
     hunt: ['defrag-storm', 'long-way-back'],
@@ -400,7 +394,6 @@ const quotaRefusesAtApply: InjectedBug = {
       },
       nemesis: noFaults,
       windDownMs: 10_000,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['quota'],
@@ -448,7 +441,6 @@ const promotionNotSaved: InjectedBug = {
         yield* nemesis.sleep(2000);
         yield* nemesis.bounce(3, 100);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['membership-churn'],
@@ -487,7 +479,6 @@ const deletesHiddenFromReaders: InjectedBug = {
         yield* client.etcd.leaseRevoke(granted.response.ID);
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['lease-holders', 'compaction-storm'],
@@ -535,7 +526,6 @@ const emptiedBufferReturns: InjectedBug = {
         for (;;) yield* watch.next(100);
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '2',
     hunt: ['compaction-storm', 'failpoint-swarm'],

@@ -9,6 +9,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { pickFollower, putNew, restartAfterCrash, servingMs, untilMs, writer } from './steps.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /**
  * Builds a scenario in which a follower loses power at the given failpoint of a database commit, then
@@ -27,7 +28,6 @@ function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMe
       nemesis.failpoint(victim, site);
       yield* restartAfterCrash(nemesis, victim);
     },
-    sometimes: [],
   };
 }
 
@@ -63,7 +63,6 @@ const logCutAtAnyDamage: InjectedBug = {
         yield* nemesis.sleep(500);
         yield* nemesis.bounce(victim, 100);
       },
-      sometimes: [],
     },
     seed: '2',
     hunt: ['bit-rot'],
@@ -102,12 +101,9 @@ const tornTailIsFatal: InjectedBug = {
         yield* nemesis.sleep(300);
         yield* nemesis.bounce(victim, 100, 'tear');
       },
-      sometimes: [
-        {
-          goal: 'a torn WAL tail was truncated',
-          when: ({ services }) => services.etcd.facts.repairedBytes > 0,
-        },
-      ],
+      sometimes: {
+        'a torn WAL tail was truncated': atEnd(({ services }) => services.etcd.facts.repairedBytes > 0),
+      },
     },
     seed: '12',
     hunt: ['power-failure', 'crash-storm'],
@@ -183,7 +179,6 @@ const logChainPerFile: InjectedBug = {
         yield* nemesis.sleep(1000);
         yield* nemesis.bounce(leader, 100, 'drop');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: [],
@@ -221,7 +216,6 @@ const renameNotSynced: InjectedBug = {
         const victim = yield* pickFollower(nemesis);
         yield* nemesis.bounce(victim, 100, 'drop');
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['crash-storm', 'power-failure'],
@@ -256,7 +250,6 @@ const logReopensAtStart: InjectedBug = {
         yield* nemesis.sleep(800);
         yield* nemesis.bounce(victim, 100);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['crash-storm'],

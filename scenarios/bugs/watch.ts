@@ -5,6 +5,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { keepPutting, noFaults, putUntilOk, putAllUntilOk, waitForKey } from './steps.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const writer = 4;
 
@@ -43,12 +44,11 @@ function behindSnapshot(name: string, description: string, startRevision = 0): E
     durationMs: 3800,
     workload: watchersAndWriter(startRevision),
     nemesis: isolateUntilSnapshot,
-    sometimes: [
-      {
-        goal: 'a member with active watchers installed a snapshot',
-        when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-      },
-    ],
+    sometimes: {
+      'a member with active watchers installed a snapshot': atEnd(
+        ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+      ),
+    },
   };
 }
 
@@ -85,7 +85,6 @@ const watchProgressOvertakes: InjectedBug = {
         yield* client.sleep(1000);
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['watch-behind-snapshots'],
@@ -180,7 +179,6 @@ const watchSkipsStarved: InjectedBug = {
         yield* nemesis.sleep(4000);
         nemesis.slowClient(1, false);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['slow-readers'],
@@ -234,7 +232,6 @@ const compactionForgetsRevision: InjectedBug = {
         yield* nemesis.until(() => !nemesis.isUp(1), 5000);
         nemesis.restart(1);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['cleaning-up'],
@@ -281,7 +278,6 @@ const compactionDropsTombstone: InjectedBug = {
         yield* client.sleep(500);
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['cleaning-up'],
@@ -341,7 +337,6 @@ const restartForgetsTombstone: InjectedBug = {
         yield* nemesis.until(() => !nemesis.isUp(1), 5000);
         nemesis.restart(1);
       },
-      sometimes: [],
     },
     seed: '1',
     hunt: ['cleaning-up'],
@@ -421,7 +416,6 @@ const watchNegativeStart: InjectedBug = {
         yield* client.sleep(500);
       },
       nemesis: noFaults,
-      sometimes: [],
     },
     seed: '1',
     hunt: ['slow-readers'],

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const crashedMidWrite = 'power was lost with a write in flight';
 
@@ -24,11 +25,10 @@ export const allAlone: EtcdScenario = {
       if (nemesis.random.chance(1, 2)) nemesis.slowDisk(1, usualDisk);
     }
   },
-  sometimes: [
-    {
-      goal: crashedMidWrite,
-      when: ({ services }) => services.etcd.facts.crashes > 0 && services.etcd.facts.unknownOperations > 0,
-    },
-    { goal: 'a torn tail was repaired', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
-  ],
+  sometimes: {
+    [crashedMidWrite]: atEnd(
+      ({ services }) => services.etcd.facts.crashes > 0 && services.etcd.facts.unknownOperations > 0,
+    ),
+    'a torn tail was repaired': atEnd(({ services }) => services.etcd.facts.repairedBytes > 0),
+  },
 };

@@ -2,6 +2,7 @@ import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissio
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 function tried({ notes }: WorkloadRecord, succeeded: boolean): boolean {
   return notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded === succeeded);
@@ -30,9 +31,9 @@ export const authChurn: EtcdScenario = {
   },
   windDownMs: authWindDownMs,
   check: checkAuthAttempts,
-  sometimes: [
-    { goal: 'a permitted request succeeded', when: (observed) => tried(observed, true) },
-    { goal: 'a forbidden request was denied', when: (observed) => tried(observed, false) },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    'a permitted request succeeded': atEnd((observed) => tried(observed, true)),
+    'a forbidden request was denied': atEnd((observed) => tried(observed, false)),
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

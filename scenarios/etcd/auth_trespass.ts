@@ -5,6 +5,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /**
  * The number of the client that holds leases. It is the last client: the earlier ones act as root and as
@@ -52,17 +53,12 @@ export const authTrespass: EtcdScenario = {
   },
   windDownMs: authWindDownMs + leaseWindDownMs,
   check: (observed) => [...checkAuthAttempts(observed), ...checkLeaseHolders(observed)],
-  sometimes: [
-    {
-      goal: 'a permitted request succeeded',
-      when: ({ notes }) =>
-        notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded),
-    },
-    { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
-    {
-      goal: 'a member caught up from a snapshot',
-      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-    },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    'a permitted request succeeded': atEnd(({ notes }) =>
+      notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded),
+    ),
+    'a lease ended': atEnd(({ notes }) => notes.some(({ topic }) => topic === 'gone')),
+    'a member caught up from a snapshot': atEnd(({ services }) => services.etcd.facts.snapshotsInstalled > 0),
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

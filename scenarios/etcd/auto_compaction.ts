@@ -6,6 +6,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { noted } from '../workloads/traffic.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const retentionMs = 2000;
 /**
@@ -96,5 +97,5 @@ export const autoCompaction: EtcdScenario = {
         .map(({ data, ns }) => ({ ...describe(data as Retention), atNs: ns })),
     },
   ],
-  sometimes: [noted('a revision was compacted automatically', 'compacted')],
+  sometimes: { 'a revision was compacted automatically': atEnd(noted('compacted')) },
 };

@@ -5,6 +5,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const clients = 10;
 const vanished = 'a client vanished with a request in flight, a lease and a watch';
@@ -80,15 +81,13 @@ export const badClients: EtcdScenario = {
     }
   },
   check: checkUndisturbed,
-  sometimes: [
-    { goal: vanished },
-    {
-      goal: 'a key was deleted when a vanished client’s lease expired',
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'inherited'),
-    },
-    {
-      goal: 'a request timed out on a client that had stopped reading',
-      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
-    },
-  ],
+  sometimes: {
+    [vanished]: 'reported',
+    'a key was deleted when a vanished client’s lease expired': atEnd(({ notes }) =>
+      notes.some(({ topic }) => topic === 'inherited'),
+    ),
+    'a request timed out on a client that had stopped reading': atEnd(
+      ({ services }) => services.etcd.facts.unknownOperations > 0,
+    ),
+  },
 };

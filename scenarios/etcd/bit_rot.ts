@@ -34,5 +34,5 @@ export const bitRot: EtcdScenario = {
       }
     }
   },
-  sometimes: [{ goal: refused }, { goal: replaced }, { goal: progressed }],
+  sometimes: { [refused]: 'reported', [replaced]: 'reported', [progressed]: 'reported' },
 };

@@ -44,6 +44,6 @@ export const calmChanges: EtcdScenario = {
       }
     }
   },
-  sometimes: [{ goal: grown }, { goal: alone }],
+  sometimes: { [grown]: 'reported', [alone]: 'reported' },
   check: checkPromptResponses,
 };

@@ -26,5 +26,5 @@ export const calmDays: EtcdScenario = {
       if (yield* nemesis.until(() => nemesis.commitIndex(member) > before, 5000)) nemesis.reached(progressed);
     }
   },
-  sometimes: [{ goal: progressed }],
+  sometimes: { [progressed]: 'reported' },
 };

@@ -7,6 +7,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /**
  * Member numbers from this one on have no machine. Such members are added only as learners and never start,
@@ -91,10 +92,10 @@ export const carelessOperators: EtcdScenario = {
       yield* nemesis.bounce(nemesis.random.pick(nemesis.members), nemesis.random.between(50, 3000));
     }
   },
-  sometimes: [
-    noted('a member’s address was updated', 'member_update'),
-    noted('a learner that never started was removed', 'member_remove'),
-    noted('a duplicate address was rejected', errors.peerUrlExists.message),
-    noted('a second learner was rejected', errors.tooManyLearners.message),
-  ],
+  sometimes: {
+    'a member’s address was updated': atEnd(noted('member_update')),
+    'a learner that never started was removed': atEnd(noted('member_remove')),
+    'a duplicate address was rejected': atEnd(noted(errors.peerUrlExists.message)),
+    'a second learner was rejected': atEnd(noted(errors.tooManyLearners.message)),
+  },
 };

@@ -3,6 +3,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { roles } from '../workloads/traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const prefix = 'log/';
 const all = prefixRange(bytes(prefix));
@@ -101,11 +102,10 @@ export const cleaningUp: EtcdScenario = {
       yield* nemesis.untilCaughtUp(member, 2000);
     }
   },
-  sometimes: [
-    { goal: midway },
-    {
-      goal: 'a watch began at the revision of a compaction',
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'edge'),
-    },
-  ],
+  sometimes: {
+    [midway]: 'reported',
+    'a watch began at the revision of a compaction': atEnd(({ notes }) =>
+      notes.some(({ topic }) => topic === 'edge'),
+    ),
+  },
 };

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const withoutLeader = 'clients that could not reach the leader wrote through its followers';
 const byOne = 'clients that could reach only one member wrote';
@@ -34,13 +35,10 @@ export const clientPartitions: EtcdScenario = {
       yield* nemesis.sleepBetween(200, 1000);
     }
   },
-  sometimes: [
-    { goal: withoutLeader },
-    { goal: byOne },
-    { goal: alone },
-    {
-      goal: 'a write had an unknown outcome',
-      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
-    },
-  ],
+  sometimes: {
+    [withoutLeader]: 'reported',
+    [byOne]: 'reported',
+    [alone]: 'reported',
+    'a write had an unknown outcome': atEnd(({ services }) => services.etcd.facts.unknownOperations > 0),
+  },
 };

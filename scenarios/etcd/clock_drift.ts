@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const fastLed = 'a leader with a fast clock managed the leases';
 const slowLed = 'a leader with a slow clock managed the leases';
@@ -44,12 +45,11 @@ export const clockDrift: EtcdScenario = {
   },
   windDownMs: leaseWindDownMs,
   check: checkLeaseHolders,
-  sometimes: [
-    { goal: fastLed },
-    { goal: slowLed },
-    {
-      goal: 'a lease expired without being renewed',
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
-    },
-  ],
+  sometimes: {
+    [fastLed]: 'reported',
+    [slowLed]: 'reported',
+    'a lease expired without being renewed': atEnd(({ notes }) =>
+      notes.some(({ topic }) => topic === 'gone'),
+    ),
+  },
 };

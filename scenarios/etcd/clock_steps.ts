@@ -62,5 +62,10 @@ export const clockSteps: EtcdScenario = {
   },
   windDownMs: leaseWindDownMs,
   check: checkLeaseHolders,
-  sometimes: [{ goal: steppedBack }, { goal: steppedForward }, { goal: missedTime }, { goal: frozen }],
+  sometimes: {
+    [steppedBack]: 'reported',
+    [steppedForward]: 'reported',
+    [missedTime]: 'reported',
+    [frozen]: 'reported',
+  },
 };

@@ -3,6 +3,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const inTheMiddle = 'a member crashed during a compaction';
 const watchResumed = 'a watch resumed on another member';
@@ -34,8 +35,8 @@ export const compactionStorm: EtcdScenario = {
       nemesis.restart(member);
     }
   },
-  sometimes: [
-    { goal: inTheMiddle },
-    { goal: watchResumed, when: ({ services }) => services.etcd.facts.watchesResumed > 0 },
-  ],
+  sometimes: {
+    [inTheMiddle]: 'reported',
+    [watchResumed]: atEnd(({ services }) => services.etcd.facts.watchesResumed > 0),
+  },
 };

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const keptLeading = 'a leader kept leading while the links corrupted messages';
 
@@ -31,15 +32,13 @@ export const corruptLinks: EtcdScenario = {
       yield* nemesis.sleepBetween(200, 1000);
     }
   },
-  sometimes: [
-    { goal: keptLeading },
-    {
-      goal: 'a message with a flipped bit was rejected',
-      when: ({ services }) => services.etcd.facts.corruptFrames > 0,
-    },
-    {
-      goal: 'a connection reset dropped messages in flight',
-      when: ({ services }) => services.etcd.facts.resetDrops > 0,
-    },
-  ],
+  sometimes: {
+    [keptLeading]: 'reported',
+    'a message with a flipped bit was rejected': atEnd(
+      ({ services }) => services.etcd.facts.corruptFrames > 0,
+    ),
+    'a connection reset dropped messages in flight': atEnd(
+      ({ services }) => services.etcd.facts.resetDrops > 0,
+    ),
+  },
 };

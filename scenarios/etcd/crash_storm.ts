@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const allDown = 'all members were down at the same time';
 
@@ -27,11 +28,10 @@ export const crashStorm: EtcdScenario = {
       }
     }
   },
-  sometimes: [
-    { goal: allDown },
-    {
-      goal: 'a torn tail of a write-ahead log was repaired',
-      when: ({ services }) => services.etcd.facts.repairedBytes > 0,
-    },
-  ],
+  sometimes: {
+    [allDown]: 'reported',
+    'a torn tail of a write-ahead log was repaired': atEnd(
+      ({ services }) => services.etcd.facts.repairedBytes > 0,
+    ),
+  },
 };

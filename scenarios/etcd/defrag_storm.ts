@@ -100,5 +100,5 @@ export const defragStorm: EtcdScenario = {
       nemesis.restart(member);
     }
   },
-  sometimes: [{ goal: inTheMiddle }, { goal: slowlyBack }],
+  sometimes: { [inTheMiddle]: 'reported', [slowlyBack]: 'reported' },
 };

@@ -3,6 +3,7 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const recovered = 'a member whose disk had failed restarted and caught up';
 const forbidden = 'the fault atlas refused a fault because too many disks were damaged';
@@ -120,9 +121,9 @@ export const diskSwarm: EtcdScenario = {
       yield* nemesis.random.pick(families)(nemesis);
     }
   },
-  sometimes: [
-    { goal: recovered },
-    { goal: forbidden },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    [recovered]: 'reported',
+    [forbidden]: 'reported',
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

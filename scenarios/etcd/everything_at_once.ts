@@ -2,6 +2,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 type FaultScript = (nemesis: EtcdNemesis) => Script;
 
@@ -68,11 +69,8 @@ export const everythingAtOnce: EtcdScenario = {
       yield* nemesis.random.pick(families)(nemesis);
     }
   },
-  sometimes: [
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-    {
-      goal: 'a write had an unknown outcome',
-      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
-    },
-  ],
+  sometimes: {
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+    'a write had an unknown outcome': atEnd(({ services }) => services.etcd.facts.unknownOperations > 0),
+  },
 };

@@ -67,5 +67,5 @@ export const failpointSwarm: EtcdScenario = {
       if (yield* nemesis.untilCaughtUp(member, 2000)) nemesis.reached(caughtUp);
     }
   },
-  sometimes: [{ goal: crashed }, { goal: caughtUp }, { goal: several }],
+  sometimes: { [crashed]: 'reported', [caughtUp]: 'reported', [several]: 'reported' },
 };

@@ -2,6 +2,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const types: readonly MessageTypeName[] = [
   ...(['MsgVote', 'MsgVoteResp', 'MsgPreVote', 'MsgPreVoteResp'] as const),
@@ -64,11 +65,8 @@ export const forgedMessages: EtcdScenario = {
       if (leader !== 0) yield* nemesis.random.pick([replaceLeader, misleadLaggingFollower])(nemesis, leader);
     }
   },
-  sometimes: [
-    { goal: misdirected },
-    {
-      goal: 'the leader changed more than twice',
-      when: ({ services }) => services.etcd.facts.leaderTerms > 3,
-    },
-  ],
+  sometimes: {
+    [misdirected]: 'reported',
+    'the leader changed more than twice': atEnd(({ services }) => services.etcd.facts.leaderTerms > 3),
+  },
 };

@@ -30,5 +30,5 @@ export const fsyncErrors: EtcdScenario = {
       if (yield* nemesis.untilCaughtUp(victim)) nemesis.reached(cameBack);
     }
   },
-  sometimes: [{ goal: stopped }, { goal: again }, { goal: cameBack }],
+  sometimes: { [stopped]: 'reported', [again]: 'reported', [cameBack]: 'reported' },
 };

@@ -33,5 +33,5 @@ export const fullDisk: EtcdScenario = {
       if (yield* nemesis.untilCaughtUp(victim)) nemesis.reached(cameBack);
     }
   },
-  sometimes: [{ goal: stopped }, { goal: leaderStopped }, { goal: cameBack }],
+  sometimes: { [stopped]: 'reported', [leaderStopped]: 'reported', [cameBack]: 'reported' },
 };

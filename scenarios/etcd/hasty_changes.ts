@@ -111,5 +111,5 @@ export const hastyChanges: EtcdScenario = {
       }
     }
   },
-  sometimes: [{ goal: grown }, { goal: shrunk }],
+  sometimes: { [grown]: 'reported', [shrunk]: 'reported' },
 };

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const ordinary = undisturbed(mixedRegisters);
 
@@ -34,14 +35,8 @@ export const hostileRequests: EtcdScenario = {
     }
   },
   check: checkUndisturbed,
-  sometimes: [
-    {
-      goal: 'a hundred hostile requests succeeded',
-      when: ({ services }) => services.etcd.facts.hostileDone > 100,
-    },
-    {
-      goal: 'fifty hostile requests were rejected',
-      when: ({ services }) => services.etcd.facts.hostileRefused > 50,
-    },
-  ],
+  sometimes: {
+    'a hundred hostile requests succeeded': atEnd(({ services }) => services.etcd.facts.hostileDone > 100),
+    'fifty hostile requests were rejected': atEnd(({ services }) => services.etcd.facts.hostileRefused > 50),
+  },
 };

@@ -49,5 +49,5 @@ export const hotKeys: EtcdScenario = {
       release(nemesis, leader);
     }
   },
-  sometimes: [{ goal: inARow }, { goal: wonAgain }],
+  sometimes: { [inARow]: 'reported', [wonAgain]: 'reported' },
 };

@@ -2,6 +2,7 @@ import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.t
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const replaced = 'the leader’s disk stalled until another leader was elected, then recovered';
 const writer = 6;
@@ -35,11 +36,10 @@ export const hungLeader: EtcdScenario = {
   },
   windDownMs: leaseWindDownMs,
   check: checkLeaseHolders,
-  sometimes: [
-    { goal: replaced },
-    {
-      goal: 'a lease expired without being renewed',
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
-    },
-  ],
+  sometimes: {
+    [replaced]: 'reported',
+    'a lease expired without being renewed': atEnd(({ notes }) =>
+      notes.some(({ topic }) => topic === 'gone'),
+    ),
+  },
 };

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const futureRevisionRead = 'a lagging member received a read for a revision that it did not have yet';
 const readBehind = 'a lagging member served a serializable read';
@@ -51,11 +52,8 @@ export const laggingFollowers: EtcdScenario = {
       yield* nemesis.untilCaughtUp(first, 3000);
     }
   },
-  sometimes: [
-    {
-      goal: futureRevisionRead,
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'future-revision'),
-    },
-    { goal: readBehind },
-  ],
+  sometimes: {
+    [futureRevisionRead]: atEnd(({ notes }) => notes.some(({ topic }) => topic === 'future-revision')),
+    [readBehind]: 'reported',
+  },
 };

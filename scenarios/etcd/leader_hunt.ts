@@ -81,5 +81,10 @@ export const leaderHunt: EtcdScenario = {
       yield* nemesis.sleepBetween(200, 1000);
     }
   },
-  sometimes: [{ goal: threeDisabled }, { goal: looped }, { goal: cacheLost }, { goal: slowLed }],
+  sometimes: {
+    [threeDisabled]: 'reported',
+    [looped]: 'reported',
+    [cacheLost]: 'reported',
+    [slowLed]: 'reported',
+  },
 };

@@ -31,5 +31,5 @@ export const leaderIsolated: EtcdScenario = {
       if (obeyed && elected !== 0) nemesis.reached(steppedDown);
     }
   },
-  sometimes: [{ goal: electedMeanwhile }, { goal: steppedDown }],
+  sometimes: { [electedMeanwhile]: 'reported', [steppedDown]: 'reported' },
 };

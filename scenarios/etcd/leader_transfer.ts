@@ -33,5 +33,5 @@ export const leaderTransfer: EtcdScenario = {
       for (const member of nemesis.members) nemesis.restart(member);
     }
   },
-  sometimes: [{ goal: moved }, { goal: tooLong }, { goal: during }],
+  sometimes: { [moved]: 'reported', [tooLong]: 'reported', [during]: 'reported' },
 };

@@ -9,6 +9,7 @@ import {
   expiryWatcher,
 } from '../workloads/lease_handovers.ts';
 import { roles } from '../workloads/traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const parts = 3;
 const restarted = 'a follower was restarted';
@@ -75,10 +76,10 @@ export const leaseHandOvers: EtcdScenario = {
     }
   },
   check: checkLeaseLifetimes,
-  sometimes: [
-    { goal: restarted },
-    { goal: stalled },
-    { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'ended') },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    [restarted]: 'reported',
+    [stalled]: 'reported',
+    'a lease ended': atEnd(({ notes }) => notes.some(({ topic }) => topic === 'ended')),
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const pausedOut = 'a leader was paused until another was elected, and resumed with stale leases';
 
@@ -66,12 +67,11 @@ export const leaseHoldersScenario: EtcdScenario = {
   },
   windDownMs: leaseWindDownMs,
   check: checkLeaseHolders,
-  sometimes: [
-    { goal: pausedOut },
-    {
-      goal: 'a lease expired without being renewed',
-      when: ({ notes }) => notes.some(({ topic }) => topic === 'gone'),
-    },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    [pausedOut]: 'reported',
+    'a lease expired without being renewed': atEnd(({ notes }) =>
+      notes.some(({ topic }) => topic === 'gone'),
+    ),
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const longWayBack: EtcdScenario = {
   name: 'long-way-back',
@@ -38,18 +39,13 @@ export const longWayBack: EtcdScenario = {
       if (slow) nemesis.slowDisk(away, usualDisk);
     }
   },
-  sometimes: [
-    {
-      goal: 'a member took a snapshot of its own',
-      when: ({ services }) => services.etcd.facts.snapshotsSaved > 0,
-    },
-    {
-      goal: "a snapshot from the leader replaced a member's state",
-      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-    },
-    {
-      goal: 'a member crashed before a received snapshot took effect, and started from it',
-      when: ({ services }) => services.etcd.facts.snapshotsFoundAtBoot > 0,
-    },
-  ],
+  sometimes: {
+    'a member took a snapshot of its own': atEnd(({ services }) => services.etcd.facts.snapshotsSaved > 0),
+    "a snapshot from the leader replaced a member's state": atEnd(
+      ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+    ),
+    'a member crashed before a received snapshot took effect, and started from it': atEnd(
+      ({ services }) => services.etcd.facts.snapshotsFoundAtBoot > 0,
+    ),
+  },
 };

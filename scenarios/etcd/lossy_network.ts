@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const lossyNetwork: EtcdScenario = {
   name: 'lossy-network',
@@ -22,11 +23,8 @@ export const lossyNetwork: EtcdScenario = {
       yield* nemesis.sleepBetween(500, 1500);
     }
   },
-  sometimes: [
-    {
-      goal: 'more than a hundred messages were lost',
-      when: ({ services }) => services.etcd.facts.lostMessages > 100,
-    },
-    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
-  ],
+  sometimes: {
+    'more than a hundred messages were lost': atEnd(({ services }) => services.etcd.facts.lostMessages > 100),
+    'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
+  },
 };

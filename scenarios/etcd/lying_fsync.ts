@@ -45,5 +45,5 @@ export const lyingFsync: EtcdScenario = {
       yield* nemesis.untilCaughtUp(liar, 5000);
     }
   },
-  sometimes: [{ goal: forgot }, { goal: alone }, { goal: together }],
+  sometimes: { [forgot]: 'reported', [alone]: 'reported', [together]: 'reported' },
 };

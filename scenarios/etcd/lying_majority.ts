@@ -35,5 +35,5 @@ export const lyingMajority: EtcdScenario = {
       for (const member of nemesis.members) nemesis.restart(member);
     }
   },
-  sometimes: [{ goal: lost }, { goal: kept }],
+  sometimes: { [lost]: 'reported', [kept]: 'reported' },
 };

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const majorityCrash: EtcdScenario = {
   name: 'majority-crash',
@@ -31,14 +32,12 @@ export const majorityCrash: EtcdScenario = {
       }
     }
   },
-  sometimes: [
-    {
-      goal: 'a crash lost writes that had not been synced',
-      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
-    },
-    {
-      goal: 'a torn tail of a write-ahead log was repaired',
-      when: ({ services }) => services.etcd.facts.repairedBytes > 0,
-    },
-  ],
+  sometimes: {
+    'a crash lost writes that had not been synced': atEnd(
+      ({ services }) => services.etcd.facts.droppedSectors > 0,
+    ),
+    'a torn tail of a write-ahead log was repaired': atEnd(
+      ({ services }) => services.etcd.facts.repairedBytes > 0,
+    ),
+  },
 };

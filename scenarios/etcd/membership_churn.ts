@@ -89,5 +89,10 @@ export const membershipChurn: EtcdScenario = {
       }
     }
   },
-  sometimes: [{ goal: promoted }, { goal: leaderRemoved }, { goal: refused }, { goal: replaced }],
+  sometimes: {
+    [promoted]: 'reported',
+    [leaderRemoved]: 'reported',
+    [refused]: 'reported',
+    [replaced]: 'reported',
+  },
 };

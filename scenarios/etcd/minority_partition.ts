@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const overwritten = 'entries that only the minority had were overwritten after the partition healed';
 
@@ -29,11 +30,8 @@ export const minorityPartition: EtcdScenario = {
       yield* nemesis.sleepBetween(1000, 2000);
     }
   },
-  sometimes: [
-    { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
-    {
-      goal: 'a write had an unknown outcome',
-      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
-    },
-  ],
+  sometimes: {
+    [overwritten]: atEnd(({ services }) => services.etcd.facts.truncatedEntries > 0),
+    'a write had an unknown outcome': atEnd(({ services }) => services.etcd.facts.unknownOperations > 0),
+  },
 };

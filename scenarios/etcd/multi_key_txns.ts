@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { checkMultiKeyTxns, multiKeyTxns } from '../workloads/multi_key_txns.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const unknownTxn = 'a txn had an unknown outcome';
 const caughtUp = 'a member that had lost power in the middle of txns caught up';
@@ -32,8 +33,8 @@ export const multiKeyTxnsScenario: EtcdScenario = {
     }
   },
   check: checkMultiKeyTxns,
-  sometimes: [
-    { goal: unknownTxn, when: ({ services }) => services.etcd.facts.unknownOperations > 0 },
-    { goal: caughtUp },
-  ],
+  sometimes: {
+    [unknownTxn]: atEnd(({ services }) => services.etcd.facts.unknownOperations > 0),
+    [caughtUp]: 'reported',
+  },
 };

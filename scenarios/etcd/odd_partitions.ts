@@ -65,5 +65,5 @@ export const oddPartitions: EtcdScenario = {
       yield* nemesis.sleepBetween(300, 1500);
     }
   },
-  sometimes: [{ goal: overBridge }, { goal: inThree }, { goal: inRing }],
+  sometimes: { [overBridge]: 'reported', [inThree]: 'reported', [inRing]: 'reported' },
 };

@@ -2,6 +2,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const overwritten = 'entries of one leader were overwritten by another';
 
@@ -70,11 +71,8 @@ export const oneEntryAtATime: EtcdScenario = {
       else yield* leaderDown(nemesis);
     }
   },
-  sometimes: [
-    { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
-    {
-      goal: 'three leaders were elected in one run',
-      when: ({ services }) => services.etcd.facts.leaderTerms > 2,
-    },
-  ],
+  sometimes: {
+    [overwritten]: atEnd(({ services }) => services.etcd.facts.truncatedEntries > 0),
+    'three leaders were elected in one run': atEnd(({ services }) => services.etcd.facts.leaderTerms > 2),
+  },
 };

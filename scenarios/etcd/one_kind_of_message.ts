@@ -89,5 +89,5 @@ export const oneKindOfMessage: EtcdScenario = {
       for (const member of nemesis.members) if (nemesis.random.chance(3, 4)) nemesis.restart(member);
     }
   },
-  sometimes: [{ goal: repeated }, { goal: resumed }],
+  sometimes: { [repeated]: 'reported', [resumed]: 'reported' },
 };

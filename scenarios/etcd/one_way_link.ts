@@ -35,5 +35,5 @@ export const oneWayLink: EtcdScenario = {
       nemesis.heal();
     }
   },
-  sometimes: [{ goal: deafSteppedDown }, { goal: muteStayed }],
+  sometimes: { [deafSteppedDown]: 'reported', [muteStayed]: 'reported' },
 };

@@ -2,6 +2,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { turnedAwayTopic } from '../workloads/traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const shed = 'operations were shed because too many queued up during a disk stall';
 const backlogCleared = 'the cluster cleared its backlog and kept up again';
@@ -40,8 +41,8 @@ export const openLoop: EtcdScenario = {
         nemesis.reached(backlogCleared);
     }
   },
-  sometimes: [
-    { goal: shed, when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic) },
-    { goal: backlogCleared },
-  ],
+  sometimes: {
+    [shed]: atEnd(({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic)),
+    [backlogCleared]: 'reported',
+  },
 };

@@ -34,5 +34,5 @@ export const overwrittenWrites: EtcdScenario = {
       yield* nemesis.untilCaughtUp(follower);
     }
   },
-  sometimes: [{ goal: replaced }],
+  sometimes: { [replaced]: 'reported' },
 };

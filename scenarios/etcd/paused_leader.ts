@@ -23,5 +23,5 @@ export const pausedLeader: EtcdScenario = {
       nemesis.resume(leader);
     }
   },
-  sometimes: [{ goal: wokeUpDeposed }],
+  sometimes: { [wokeUpDeposed]: 'reported' },
 };

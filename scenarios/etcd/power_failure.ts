@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const cameBack = 'all members lost power at once, and the cluster recovered';
 
@@ -26,11 +27,10 @@ export const powerFailure: EtcdScenario = {
       if ((yield* nemesis.untilLeader(8000)) !== 0) nemesis.reached(cameBack);
     }
   },
-  sometimes: [
-    { goal: cameBack },
-    {
-      goal: 'a crash lost writes that had not been synced',
-      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
-    },
-  ],
+  sometimes: {
+    [cameBack]: 'reported',
+    'a crash lost writes that had not been synced': atEnd(
+      ({ services }) => services.etcd.facts.droppedSectors > 0,
+    ),
+  },
 };

@@ -6,6 +6,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkSpaceAlarm, noSpace } from '../workloads/space.ts';
 import { noted } from '../workloads/traffic.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const prefix = 'big/';
 
@@ -104,9 +105,9 @@ export const quota: EtcdScenario = {
   },
   windDownMs: quotaWindDownMs,
   check: checkSpaceAlarm,
-  sometimes: [
-    noted('the database was full', 'full'),
-    noted('a full database still served reads and deletes', 'deleted'),
-    noted('a write succeeded after the alarm was disarmed', 'room'),
-  ],
+  sometimes: {
+    'the database was full': atEnd(noted('full')),
+    'a full database still served reads and deletes': atEnd(noted('deleted')),
+    'a write succeeded after the alarm was disarmed': atEnd(noted('room')),
+  },
 };

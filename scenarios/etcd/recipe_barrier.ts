@@ -22,6 +22,7 @@ import {
 } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const ttlSeconds = 2;
 /**
@@ -200,12 +201,11 @@ export const recipeBarrier: EtcdScenario = withoutGaps({
   durationMs: 30_000,
   workload: barrierWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    { goal: 'five rounds were finished', when: (observed) => barrierFacts(observed).rounds >= 5 },
-    {
-      goal: 'a participant crashed while waiting, retried, and finished its round',
-      when: (observed) => barrierFacts(observed).cameAgain > 0,
-    },
-  ],
+  sometimes: {
+    'five rounds were finished': atEnd((observed) => barrierFacts(observed).rounds >= 5),
+    'a participant crashed while waiting, retried, and finished its round': atEnd(
+      (observed) => barrierFacts(observed).cameAgain > 0,
+    ),
+  },
   check: checkBarrierProperties,
 });

@@ -10,6 +10,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const prefix = bytes('config/');
 /** These two keys always change together. */
@@ -167,13 +168,12 @@ export const recipeConfig: EtcdScenario = {
   durationMs: 20_000,
   workload: configWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'a follower’s revision was compacted, and it reloaded everything',
-      when: (observed) => configFacts(observed).reloads > 0,
-    },
-    { goal: 'all followers ran to completion', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'a follower’s revision was compacted, and it reloaded everything': atEnd(
+      (observed) => configFacts(observed).reloads > 0,
+    ),
+    'all followers ran to completion': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 40_000,
   check: checkConfigRecipe,
 };

@@ -14,6 +14,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const ttlSeconds = 3;
 const service = bytes('services/shop');
@@ -172,13 +173,12 @@ export const recipeDiscovery: EtcdScenario = {
   durationMs: 20_000,
   workload: discoveryWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'three crashed instances were removed from the list',
-      when: (observed) => discoveryFacts(observed).expired >= 3,
-    },
-    { goal: 'all watchers ran to completion', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'three crashed instances were removed from the list': atEnd(
+      (observed) => discoveryFacts(observed).expired >= 3,
+    ),
+    'all watchers ran to completion': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 40_000,
   check: checkDiscoveryRecipe,
 };

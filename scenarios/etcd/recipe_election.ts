@@ -23,6 +23,7 @@ import {
 } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const ttlSeconds = 2;
 const electionName = bytes('election');
@@ -164,15 +165,11 @@ export const recipeElection: EtcdScenario = withoutGaps({
   durationMs: 30_000,
   workload: electionWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'two clients considered themselves the leader at the same time',
-      when: (observed) => electionFacts(observed).overlaps > 0,
-    },
-    {
-      goal: 'a stale leader’s proclamation was rejected',
-      when: (observed) => electionFacts(observed).refused > 0,
-    },
-  ],
+  sometimes: {
+    'two clients considered themselves the leader at the same time': atEnd(
+      (observed) => electionFacts(observed).overlaps > 0,
+    ),
+    'a stale leader’s proclamation was rejected': atEnd((observed) => electionFacts(observed).refused > 0),
+  },
   check: checkElectionRecipe,
 });

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { exclusionOf, checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const recipeLock: EtcdScenario = withoutGaps({
   name: 'recipe-lock',
@@ -10,15 +11,11 @@ export const recipeLock: EtcdScenario = withoutGaps({
   durationMs: 30_000,
   workload: lockWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'two clients considered themselves the lock holder at the same time',
-      when: (observed) => exclusionOf(observed).overlaps > 0,
-    },
-    {
-      goal: 'fencing rejected a stale holder’s write',
-      when: (observed) => exclusionOf(observed).refused > 0,
-    },
-  ],
+  sometimes: {
+    'two clients considered themselves the lock holder at the same time': atEnd(
+      (observed) => exclusionOf(observed).overlaps > 0,
+    ),
+    'fencing rejected a stale holder’s write': atEnd((observed) => exclusionOf(observed).refused > 0),
+  },
   check: checkLockRecipe,
 });

@@ -10,6 +10,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg, verbatim } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const source = bytes('source/');
 const copy = bytes('copy/');
@@ -190,17 +191,13 @@ export const recipeMirror: EtcdScenario = {
   durationMs: 20_000,
   workload: mirrorWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'a copier was overtaken and stopped',
-      when: (observed) => mirrorFacts(observed).lost > 0,
-    },
-    {
-      goal: 'a copier’s revision was compacted, and it reloaded everything',
-      when: (observed) => mirrorFacts(observed).reloads > 0,
-    },
-    { goal: 'all clients ran to completion', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'a copier was overtaken and stopped': atEnd((observed) => mirrorFacts(observed).lost > 0),
+    'a copier’s revision was compacted, and it reloaded everything': atEnd(
+      (observed) => mirrorFacts(observed).reloads > 0,
+    ),
+    'all clients ran to completion': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 40_000,
   check: checkMirrorRecipe,
 };

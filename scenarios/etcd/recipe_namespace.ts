@@ -11,6 +11,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /**
  * The key prefixes of the two tenants. They are adjacent, so one tenant's key range ends exactly where the
@@ -173,15 +174,9 @@ export const recipeNamespace: EtcdScenario = {
   durationMs: 15_000,
   workload: namespaceWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'a tenant deleted open-ended ranges',
-      when: (observed) => namespaceFacts(observed).removed > 20,
-    },
-    {
-      goal: 'five hundred pairs were read',
-      when: (observed) => namespaceFacts(observed).pairs > 500,
-    },
-  ],
+  sometimes: {
+    'a tenant deleted open-ended ranges': atEnd((observed) => namespaceFacts(observed).removed > 20),
+    'five hundred pairs were read': atEnd((observed) => namespaceFacts(observed).pairs > 500),
+  },
   check: checkNamespaceRecipe,
 };

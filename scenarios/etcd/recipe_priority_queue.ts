@@ -6,6 +6,7 @@ import {
   queueFacts,
   queueWorkload,
 } from '../workloads/recipes_queue.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const recipePriorityQueue: EtcdScenario = withoutGaps({
   name: 'recipe-priority-queue',
@@ -15,10 +16,10 @@ export const recipePriorityQueue: EtcdScenario = withoutGaps({
   durationMs: 25_000,
   workload: queueWorkload(priorityQueue),
   nemesis: recipeNemesis,
-  sometimes: [
-    { goal: 'fifty items were dequeued', when: (observed) => queueFacts(observed).taken >= 50 },
-    { goal: 'the queue was drained at the end', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'fifty items were dequeued': atEnd((observed) => queueFacts(observed).taken >= 50),
+    'the queue was drained at the end': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 60_000,
   check: checkPriorityQueueRecipe,
 });

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { fifoQueue, checkQueueRecipe, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const recipeQueue: EtcdScenario = withoutGaps({
   name: 'recipe-queue',
@@ -10,13 +11,12 @@ export const recipeQueue: EtcdScenario = withoutGaps({
   durationMs: 25_000,
   workload: queueWorkload(fifoQueue),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'an item was redelivered to a consumer after a crash',
-      when: (observed) => queueFacts(observed).redeliveries > 0,
-    },
-    { goal: 'the queue was drained at the end', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'an item was redelivered to a consumer after a crash': atEnd(
+      (observed) => queueFacts(observed).redeliveries > 0,
+    ),
+    'the queue was drained at the end': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 60_000,
   check: checkQueueRecipe,
 });

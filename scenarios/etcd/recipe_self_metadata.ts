@@ -11,6 +11,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const prefix = bytes('metadata/');
 const addresses = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
@@ -137,13 +138,12 @@ export const recipeSelfMetadata: EtcdScenario = {
   durationMs: 20_000,
   workload: metadataWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'a server’s revision was compacted, and it reloaded everything',
-      when: (observed) => metadataFacts(observed).reloads > 0,
-    },
-    { goal: 'all servers ran to completion', when: (observed) => observed.woundDown },
-  ],
+  sometimes: {
+    'a server’s revision was compacted, and it reloaded everything': atEnd(
+      (observed) => metadataFacts(observed).reloads > 0,
+    ),
+    'all servers ran to completion': atEnd((observed) => observed.woundDown),
+  },
   windDownMs: 30_000,
   check: checkMetadataRecipe,
 };

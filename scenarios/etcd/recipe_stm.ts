@@ -15,6 +15,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const accounts = ['a', 'b', 'c', 'd', 'e'].map((name) => bytes(`accounts/${name}`));
 const startAmount = 100;
@@ -144,15 +145,11 @@ export const recipeStm: EtcdScenario = {
   durationMs: 20_000,
   workload: bankWorkload(),
   nemesis: recipeNemesis,
-  sometimes: [
-    {
-      goal: 'transactions conflicted and were retried',
-      when: (observed) => bankFacts(observed).conflicts > 0,
-    },
-    {
-      goal: 'a transaction had an unknown outcome',
-      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
-    },
-  ],
+  sometimes: {
+    'transactions conflicted and were retried': atEnd((observed) => bankFacts(observed).conflicts > 0),
+    'a transaction had an unknown outcome': atEnd(
+      ({ services }) => services.etcd.facts.unknownOperations > 0,
+    ),
+  },
   check: checkStmRecipe,
 };

@@ -41,5 +41,5 @@ export const replacedMachines: EtcdScenario = {
         nemesis.reached(replaced);
     }
   },
-  sometimes: [{ goal: replaced }, { goal: refused }],
+  sometimes: { [replaced]: 'reported', [refused]: 'reported' },
 };

@@ -71,5 +71,5 @@ export const returningMachines: EtcdScenario = {
       if (yield* nemesis.untilCaughtUp(successor)) nemesis.reached(returned);
     }
   },
-  sometimes: [{ goal: refused }, { goal: returned }, { goal: idKept }],
+  sometimes: { [refused]: 'reported', [returned]: 'reported', [idKept]: 'reported' },
 };

@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const everyMember = 'every member was restarted and the cluster still accepted writes';
 
@@ -23,11 +24,10 @@ export const rollingRestart: EtcdScenario = {
       if (leader !== 0 && nemesis.commitIndex(nemesis.leader()) > before) nemesis.reached(everyMember);
     }
   },
-  sometimes: [
-    { goal: everyMember },
-    {
-      goal: 'a crash lost writes that had not been synced',
-      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
-    },
-  ],
+  sometimes: {
+    [everyMember]: 'reported',
+    'a crash lost writes that had not been synced': atEnd(
+      ({ services }) => services.etcd.facts.droppedSectors > 0,
+    ),
+  },
 };

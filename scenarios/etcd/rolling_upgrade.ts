@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const mixedLed = 'an upgraded member led a mixed-version cluster';
 const backAgain = 'every member was upgraded and then rolled back';
@@ -40,12 +41,9 @@ export const rollingUpgrade: EtcdScenario = {
       if (round % 2 === 1) nemesis.reached(backAgain);
     }
   },
-  sometimes: [
-    { goal: mixedLed },
-    { goal: backAgain },
-    {
-      goal: 'a member shut down gracefully',
-      when: ({ services }) => services.etcd.facts.gracefulStops > 0,
-    },
-  ],
+  sometimes: {
+    [mixedLed]: 'reported',
+    [backAgain]: 'reported',
+    'a member shut down gracefully': atEnd(({ services }) => services.etcd.facts.gracefulStops > 0),
+  },
 };

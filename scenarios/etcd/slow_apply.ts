@@ -44,5 +44,5 @@ export const slowApply: EtcdScenario = {
       nemesis.slowDisk(leader, usualDisk);
     }
   },
-  sometimes: [{ goal: slowed }],
+  sometimes: { [slowed]: 'reported' },
 };

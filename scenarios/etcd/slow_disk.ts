@@ -30,5 +30,5 @@ export const slowDisk: EtcdScenario = {
       nemesis.diskFaults(leader, {});
     }
   },
-  sometimes: [{ goal: keptCommitting }, { goal: changed }],
+  sometimes: { [keptCommitting]: 'reported', [changed]: 'reported' },
 };

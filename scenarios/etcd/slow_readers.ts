@@ -3,6 +3,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const readers = 3;
 const notRead = 'a client stopped reading its stream for a while';
@@ -81,12 +82,11 @@ export const slowReaders: EtcdScenario = {
       yield* nemesis.random.pick([slowDown, isolateUntilSnapshot])(nemesis);
     }
   },
-  sometimes: [
-    { goal: notRead },
-    { goal: negativeRevision, when: ({ notes }) => notes.some(({ topic }) => topic === 'negative-revision') },
-    {
-      goal: 'a member with active watchers installed a snapshot',
-      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-    },
-  ],
+  sometimes: {
+    [notRead]: 'reported',
+    [negativeRevision]: atEnd(({ notes }) => notes.some(({ topic }) => topic === 'negative-revision')),
+    'a member with active watchers installed a snapshot': atEnd(
+      ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+    ),
+  },
 };

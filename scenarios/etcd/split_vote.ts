@@ -1,5 +1,6 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const splitVote: EtcdScenario = {
   name: 'split-vote',
@@ -22,14 +23,10 @@ export const splitVote: EtcdScenario = {
       nemesis.restart(leader);
     }
   },
-  sometimes: [
-    {
-      goal: 'two members campaigned in the same term',
-      when: ({ services }) => services.etcd.facts.contestedTerms > 0,
-    },
-    {
-      goal: 'a term passed without a leader',
-      when: ({ services }) => services.etcd.facts.leaderlessTerms > 0,
-    },
-  ],
+  sometimes: {
+    'two members campaigned in the same term': atEnd(
+      ({ services }) => services.etcd.facts.contestedTerms > 0,
+    ),
+    'a term passed without a leader': atEnd(({ services }) => services.etcd.facts.leaderlessTerms > 0),
+  },
 };

@@ -32,5 +32,5 @@ export const stalledDisk: EtcdScenario = {
       else if (!nemesis.believesItLeads(leader)) nemesis.reached(steppedDown);
     }
   },
-  sometimes: [{ goal: replaced }, { goal: steppedDown }, { goal: waited }],
+  sometimes: { [replaced]: 'reported', [steppedDown]: 'reported', [waited]: 'reported' },
 };

@@ -31,5 +31,5 @@ export const swappedDisks: EtcdScenario = {
       if (swapped && caughtUp) nemesis.reached(cameBack);
     }
   },
-  sometimes: [{ goal: refused }, { goal: cameBack }],
+  sometimes: { [refused]: 'reported', [cameBack]: 'reported' },
 };

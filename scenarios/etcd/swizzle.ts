@@ -26,5 +26,5 @@ export const swizzle: EtcdScenario = {
       else if (next !== 0 && leaving.includes(leader)) nemesis.reached(reelected);
     }
   },
-  sometimes: [{ goal: noQuorum }, { goal: reelected }],
+  sometimes: { [noQuorum]: 'reported', [reelected]: 'reported' },
 };

@@ -1,6 +1,7 @@
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const farLed = 'a member with high latency to all others was the leader';
 const clogged = 'a clogged link delivered its backlog at once';
@@ -63,12 +64,11 @@ export const unevenLinks: EtcdScenario = {
       yield* nemesis.sleepBetween(200, 1000);
     }
   },
-  sometimes: [
-    { goal: farLed },
-    { goal: clogged },
-    {
-      goal: 'the queue of a low-bandwidth link overflowed',
-      when: ({ services }) => services.etcd.facts.queueFullDrops > 0,
-    },
-  ],
+  sometimes: {
+    [farLed]: 'reported',
+    [clogged]: 'reported',
+    'the queue of a low-bandwidth link overflowed': atEnd(
+      ({ services }) => services.etcd.facts.queueFullDrops > 0,
+    ),
+  },
 };

@@ -40,5 +40,5 @@ export const v2Keys: EtcdScenario = {
     }
   },
   check: checkV2Traffic,
-  sometimes: [{ goal: caughtUp }, { goal: changed }],
+  sometimes: { [caughtUp]: 'reported', [changed]: 'reported' },
 };

@@ -1,9 +1,10 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/workload/v2.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
-import type { Weights } from '../workloads/traffic.ts';
+import { noted, type Weights } from '../workloads/traffic.ts';
 import { type V2Choice, v2Traffic } from '../workloads/v2_traffic.ts';
 import { checkV2Watchers, v2Watcher, v2WatcherTopics } from '../workloads/v2_watches.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const members = 3;
 const changed = 'a new leader was elected during v2 watches';
@@ -76,28 +77,15 @@ export const v2Watches: EtcdScenario = {
   // and two long pauses of a slow watcher.
   windDownMs: 30_000,
   check: (observed) => checkV2Watchers(observed),
-  sometimes: [
-    { goal: changed },
-    {
-      goal: 'a watcher’s index had been cleared from the event history',
-      when: noted(v2WatcherTopics.cleared),
-    },
-    {
-      goal: 'a stream was closed because too many events were queued',
-      when: noted(v2WatcherTopics.overflown),
-    },
-    { goal: 'a snapshot skipped changes that a watcher was waiting for', when: noted(v2WatchTopics.skipped) },
-    { goal: 'a watcher received an expire event', when: receivedExpiry },
-    {
-      goal: 'all watchers ran until they had received every event',
-      when: ({ woundDown }) => woundDown,
-    },
-  ],
+  sometimes: {
+    [changed]: 'reported',
+    'a watcher’s index had been cleared from the event history': atEnd(noted(v2WatcherTopics.cleared)),
+    'a stream was closed because too many events were queued': atEnd(noted(v2WatcherTopics.overflown)),
+    'a snapshot skipped changes that a watcher was waiting for': atEnd(noted(v2WatchTopics.skipped)),
+    'a watcher received an expire event': atEnd(receivedExpiry),
+    'all watchers ran until they had received every event': atEnd(({ woundDown }) => woundDown),
+  },
 };
-
-function noted(topic: string): (observed: WorkloadRecord) => boolean {
-  return ({ notes }) => notes.some((note) => note.topic === topic);
-}
 
 function receivedExpiry({ notes }: WorkloadRecord): boolean {
   return notes.some(

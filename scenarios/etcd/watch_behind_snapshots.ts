@@ -2,6 +2,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 export const watchBehindSnapshots: EtcdScenario = {
   name: 'watch-behind-snapshots',
@@ -36,14 +37,10 @@ export const watchBehindSnapshots: EtcdScenario = {
       nemesis.restart(victim);
     }
   },
-  sometimes: [
-    {
-      goal: 'a member with active watchers installed a snapshot',
-      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
-    },
-    {
-      goal: 'a watch resumed on another member',
-      when: ({ services }) => services.etcd.facts.watchesResumed > 0,
-    },
-  ],
+  sometimes: {
+    'a member with active watchers installed a snapshot': atEnd(
+      ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+    ),
+    'a watch resumed on another member': atEnd(({ services }) => services.etcd.facts.watchesResumed > 0),
+  },
 };

@@ -19,7 +19,6 @@ const common = {
   durationMs: 20_000,
   links: { delayMinNs: 8 * nsPerMs, delayMeanNs: 2 * nsPerMs, reorderPer10k: 0 },
   *nemesis() {},
-  sometimes: [],
 } satisfies Partial<EtcdScenario>;
 
 /** Sleeps until `offsetMs` after the start of the next whole second. */

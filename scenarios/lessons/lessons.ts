@@ -47,7 +47,6 @@ export const emptyCluster: EtcdScenario = {
   durationMs: 10_000,
   *workload() {},
   *nemesis() {},
-  sometimes: [],
 };
 
 // --- introductory lessons
@@ -75,7 +74,6 @@ function introScenario(
       yield* nemesis.sleep(1000);
       yield* script(nemesis, leader);
     },
-    sometimes: [],
   };
 }
 
@@ -218,7 +216,6 @@ const lessonElection: EtcdScenario = {
     yield* nemesis.sleep(800);
     nemesis.restart(leader);
   },
-  sometimes: [],
 };
 
 // --- replication
@@ -239,7 +236,6 @@ const lessonReplication: EtcdScenario = {
     yield* nemesis.sleep(700);
     nemesis.heal();
   },
-  sometimes: [],
 };
 
 // --- split vote
@@ -261,7 +257,6 @@ const lessonSplitVote: EtcdScenario = {
     yield* nemesis.sleep(500);
     nemesis.restart(leader);
   },
-  sometimes: [],
 };
 
 // --- pre vote
@@ -284,7 +279,6 @@ function isolatedFollower(preVote: boolean): EtcdScenario {
       yield* nemesis.sleep(5000);
       nemesis.heal();
     },
-    sometimes: [],
   };
 }
 
@@ -309,7 +303,6 @@ const lessonSnapshot: EtcdScenario = {
     yield* nemesis.sleep(3000);
     nemesis.heal();
   },
-  sometimes: [],
 };
 
 // --- membership
@@ -340,7 +333,6 @@ const lessonMembership: EtcdScenario = {
     const [via = 1] = nemesis.followers();
     yield* nemesis.admin('removeMember', leader, via);
   },
-  sometimes: [],
 };
 
 // --- watch resume
@@ -368,7 +360,6 @@ const lessonWatchResume: EtcdScenario = {
     yield* nemesis.sleep(1200);
     yield* nemesis.bounce(1, 700, 'drop');
   },
-  sometimes: [],
 };
 
 // --- lease expiry
@@ -417,7 +408,6 @@ const lessonLeaseExpiry: EtcdScenario = {
     yield* nemesis.sleep(4000);
     nemesis.partitionClient(1);
   },
-  sometimes: [],
 };
 
 // --- v2 watch
@@ -465,7 +455,6 @@ const lessonV2Watch: EtcdScenario = {
     yield* nemesis.sleep(awayMs);
     nemesis.heal();
   },
-  sometimes: [],
 };
 
 // --- quota alarm
@@ -510,7 +499,6 @@ const lessonQuotaAlarm: EtcdScenario = {
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
   },
-  sometimes: [],
 };
 
 // --- The list of all lesson scenarios

@@ -57,7 +57,6 @@ function storageScenario(
       yield* nemesis.sleep(storageStartMs + 1 - Math.floor(nemesis.nowNs / nsPerMs));
       yield* script(caller);
     },
-    sometimes: [],
   };
 }
 

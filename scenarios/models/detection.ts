@@ -152,7 +152,6 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
         );
         return [];
       },
-      sometimes: [],
     };
     runScenario({ scenario, seed });
     return { outages, detections };

@@ -66,7 +66,6 @@ const common = {
   links: { reorderPer10k: 0 },
   nemesis: partitionThenCrash,
   description: 'The leader is partitioned with half of the clients. Later the next leader loses power.',
-  sometimes: [],
 } as const;
 /**
  * How long clients wait before their final reads, so that every system can elect a leader and its members can

@@ -41,7 +41,6 @@ export function modelScenario({ agreement, check, ...given }: ModelDefinition): 
     clients: 3,
     durationMs: 20_000,
     nemesis: serialFaults,
-    sometimes: [],
     ...given,
     check: (state) => [check?.(state), agreement?.(state.services.nodes)].flat(),
   };

@@ -21,6 +21,8 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { Comparison } from './detection.ts';
 import { type Batch, type PlacementCommand, type Replica, type RangeReport, Store } from './multiraft.ts';
 import { type Isolation, Router, Transaction } from './percolator.ts';
+import { atEnd } from '../workloads/goals.ts';
+import { noted } from '../workloads/traffic.ts';
 
 // --- the placement driver
 
@@ -154,11 +156,6 @@ function* failingCoordinators(nemesis: Nemesis): Script {
   }
 }
 
-const noted =
-  (wanted: string) =>
-  ({ notes }: WorkloadRecord) =>
-    notes.some(({ topic }) => topic === wanted);
-
 /** Builds a scenario whose clients call `transact` in a loop. */
 function transactionScenario(
   definition: Pick<ModelScenario, 'name' | 'description' | 'nemesis'>,
@@ -187,10 +184,10 @@ function transactionScenario(
     always: { 'one-leader-per-term': ({ services }) => checkOneLeaderPerTerm(services.nodes) },
     agreement: checkRanges,
     check: (observed) => [...checkHistory(observed), checkTransactionsFinish(observed)],
-    sometimes: [
-      { goal: 'a replica moved to another store', when: noted('moved') },
-      { goal: 'a client timed out waiting for a lock', when: noted('gave-up-on') },
-    ],
+    sometimes: {
+      'a replica moved to another store': atEnd(noted('moved')),
+      'a client timed out waiting for a lock': atEnd(noted('gave-up-on')),
+    },
   });
 }
 

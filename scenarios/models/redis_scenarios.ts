@@ -23,6 +23,7 @@ import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Command, RedisSettings } from './redis.ts';
 import { redis, type RedisProgram } from './redis_sentinel.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /** Short timeouts, so that a failover fits in a 20 s run. The defaults would take minutes. */
 export const fastFailover: Partial<RedisSettings> = { downAfterMs: 3000, failoverTimeoutMs: 3000 };
@@ -196,10 +197,7 @@ function checkWrites(
 const everyOne = (lost: readonly Write[]): readonly Write[] => lost;
 const none = (): readonly Write[] => [];
 
-const loses = (goal: string) => ({
-  goal,
-  when: (observed: WorkloadRecord) => lostWrites(observed).lost.length > 0,
-});
+const hasLostWrites = (observed: WorkloadRecord): boolean => lostWrites(observed).lost.length > 0;
 
 // --- invariants of every scenario
 
@@ -296,7 +294,7 @@ const failover: ModelDefinition = {
   workload: writing(),
   nemesis: isolatePrimary,
   check: checkWrites(noGuarantee, none),
-  sometimes: [loses('a failover lost acknowledged writes')],
+  sometimes: { 'a failover lost acknowledged writes': atEnd(hasLostWrites) },
 };
 
 const minReplicasMaxLagMs = 2000;
@@ -358,7 +356,7 @@ const everySecond: ModelDefinition = {
     'With appendfsync everysec, a power loss loses at most the last two seconds of writes.',
     (lost) => lost.filter(({ ms }) => ms < powerLossMs - 2000 || ms > powerLossMs + 100),
   ),
-  sometimes: [loses('the last second of acknowledged writes was lost')],
+  sometimes: { 'the last second of acknowledged writes was lost': atEnd(hasLostWrites) },
 };
 
 /** The first primary fails permanently. After the failover, all other machines lose power. */
@@ -384,7 +382,7 @@ const always: ModelDefinition = {
     'With appendfsync always, the primary syncs a write before responding, so the write survives a power loss.',
     (lost) => lost.filter(({ by }) => by !== 1),
   ),
-  sometimes: [],
+  sometimes: {},
 };
 
 // --- what Redis does guarantee
@@ -441,7 +439,7 @@ const bestReplica: ModelDefinition = {
     'A write confirmed by WAIT survives as long as a replica that has it can be promoted.',
     everyOne,
   ),
-  sometimes: [],
+  sometimes: {},
 };
 
 /**

@@ -14,6 +14,7 @@ import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { modelScenario, nodes, type ModelScenario } from './model_scenario.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { Gossiper, suspicionMs, type MembershipView } from './swim.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 /**
  * A machine's membership view, valid until the next record for that machine. `view` is null if the machine is
@@ -256,12 +257,11 @@ const death = modelScenario({
     }
   },
   check: (observed) => [checkCompleteness(observed), checkAccuracy(observed), checkConvergence(observed)],
-  sometimes: [
-    {
-      goal: 'several machines detected a failure',
-      when: (observed) => computeDetectionStats(observed).absences.some(({ learned }) => learned.size > 1),
-    },
-  ],
+  sometimes: {
+    'several machines detected a failure': atEnd((observed) =>
+      computeDetectionStats(observed).absences.some(({ learned }) => learned.size > 1),
+    ),
+  },
 });
 
 const slow = modelScenario({
@@ -280,12 +280,9 @@ const slow = modelScenario({
     }
   },
   check: (observed) => [checkAccuracy(observed), checkConvergence(observed)],
-  sometimes: [
-    {
-      goal: 'a slow machine was suspected',
-      when: (observed) => computeDetectionStats(observed).suspicions > 0,
-    },
-  ],
+  sometimes: {
+    'a slow machine was suspected': atEnd((observed) => computeDetectionStats(observed).suspicions > 0),
+  },
 });
 
 const split = modelScenario({
@@ -301,12 +298,11 @@ const split = modelScenario({
     nemesis.heal();
   },
   check: (observed) => [reportFalsePositives(observed), checkConvergence(observed)],
-  sometimes: [
-    {
-      goal: 'running machines were declared dead',
-      when: (observed) => computeDetectionStats(observed).falsePositives > 0,
-    },
-  ],
+  sometimes: {
+    'running machines were declared dead': atEnd(
+      (observed) => computeDetectionStats(observed).falsePositives > 0,
+    ),
+  },
 });
 
 const anything = modelScenario({
@@ -315,7 +311,7 @@ const anything = modelScenario({
   description: 'Machines crash, pause and are partitioned. Once faults stop, all views must converge.',
   durationMs: 60_000,
   check: (observed) => [checkConvergence(observed)],
-  sometimes: [],
+  sometimes: {},
 });
 
 export const swimScenarios: readonly ModelScenario[] = [death, slow, split, anything];

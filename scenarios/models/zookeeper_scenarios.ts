@@ -28,6 +28,7 @@ import {
   Server,
   type NodeData,
 } from './zookeeper.ts';
+import { atEnd } from '../workloads/goals.ts';
 
 const paths = ['/a', '/b', '/c'];
 const sessionMs = 3000;
@@ -289,7 +290,7 @@ function expectAnomaly(
 ): Pick<ModelScenario, 'check' | 'sometimes'> {
   const isLost = (observed: WorkloadRecord): boolean =>
     check(observed).some(({ notGuaranteed }) => notGuaranteed !== undefined);
-  return { check, sometimes: [{ goal, when: (observed) => isLost(observed) }] };
+  return { check, sometimes: { [goal]: atEnd(isLost) } };
 }
 
 // --- watches

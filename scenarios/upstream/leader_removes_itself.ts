@@ -32,5 +32,5 @@ export const leaderRemovesItself: EtcdScenario = {
     yield* nemesis.sleep(10_000);
     nemesis.heal();
   },
-  sometimes: [{ goal: removed }],
+  sometimes: { [removed]: 'reported' },
 };

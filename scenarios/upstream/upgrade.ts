@@ -51,5 +51,5 @@ export const upstreamUpgrade: EtcdScenario = {
       yield* nemesis.sleep(5000);
     }
   },
-  sometimes: upgrades.map((version) => ({ goal: reachedGoal(version) })),
+  sometimes: Object.fromEntries(upgrades.map((version) => [reachedGoal(version), 'reported'])),
 };

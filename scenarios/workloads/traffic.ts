@@ -6,7 +6,7 @@ import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
-import type { Goal } from '../../sim/run/scenario/scenario.ts';
+import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkInput } from '../../sim/base/input.ts';
@@ -271,7 +271,7 @@ export function roles(counted: readonly Role[], rest: Workload): Workload {
   };
 }
 
-/** Returns a goal that is reached when any client logs a record under `topic`. */
-export function noted(goal: string, topic: string): Goal {
-  return { goal, when: ({ notes }) => notes.some((note) => note.topic === topic) };
+/** Returns a predicate that is true once any client has logged a record under `topic`. */
+export function noted(topic: string): (observed: WorkloadRecord) => boolean {
+  return ({ notes }) => notes.some((note) => note.topic === topic);
 }

@@ -48,7 +48,6 @@ export type { CombinedService, Parts } from '../run/scenario/deployment.ts';
 export type {
   ClientOf,
   CompleteScenario,
-  Goal,
   HistoryModel,
   NemesisOf,
   WithInput,

@@ -19,7 +19,7 @@ export { UsageError };
 /** The first validation problem found in a value. */
 export interface InputProblem {
   readonly path: FieldPath;
-  /** The path as it is written in code: `sometimes[0].goal`. */
+  /** The path as it is written in code: `nemesis.faults[0]`. */
   readonly field: string;
   readonly expected: string;
   readonly found: string;

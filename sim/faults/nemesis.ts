@@ -499,7 +499,7 @@ export class Nemesis implements VerbHost {
     return until(() => !this.isUp(member), timeoutMs);
   }
 
-  /** Marks one of the scenario's coverage goals (its `sometimes` list) as reached. */
+  /** Marks one of the scenario's coverage goals (a name in its `sometimes`) as reached. */
   reached(goal: string): void {
     if (!this.host.hasReached(goal)) this.inject({ kind: 'goal', goal });
   }

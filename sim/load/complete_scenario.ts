@@ -53,7 +53,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
     ...(finalReads && { finalReads: guardScript(file, finalReads, clientRules) }),
     ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
     ...(model && { model: guardModel(file, model) }),
-    sometimes: sometimes.map((goal) => guardMethods(file, goal, ['when'])),
+    ...(sometimes && { sometimes: guardMethods(file, sometimes, Object.keys(sometimes)) }),
   };
 }
 

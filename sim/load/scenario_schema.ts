@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
 import { nemesisOptionsSchema } from '../faults/default_nemesis.ts';
-import type { CompleteScenario, Goal, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
+import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { Service } from '../run/scenario/service.ts';
 import { etcd, type EtcdService } from '../services/etcd/service.ts';
 import type { LinkParameters } from '../world/network.ts';
@@ -30,11 +30,14 @@ const arbitrary = z.custom(
   (value) => ['generate', 'shrink'].every((name) => typeof Reflect.get(Object(value), name) === 'function'),
   'a fast-check arbitrary, such as fc.array(fc.nat())',
 );
-const goal = z.strictObject({
-  goal: z.string(),
-  when: plainFunction.optional(),
-  isWatched: z.boolean().optional(),
-} satisfies ShapeOf<Goal>);
+const goals = z.record(
+  z.string(),
+  z.custom(
+    (value) => value === 'reported' || plainFunction.safeParse(value).success,
+    "a plain function, or 'reported'",
+  ),
+  "goals by name, such as { 'a crash': ({ summary }) => summary.crashes > 0, 'a failover': 'reported' }",
+);
 
 const serviceShape = {
   kind: z.string().min(1),
@@ -115,7 +118,7 @@ export const scenarioSchema: z.ZodObject = z
       z.string(),
       z.union([plainFunction, z.strictObject({ withinMs: milliseconds.optional(), holds: plainFunction })]),
     ),
-    sometimes: z.union([z.record(z.string(), plainFunction), z.array(goal)]),
+    sometimes: goals,
     check: plainFunction,
     seedPrefix: z.string(),
     expectsRequests: z.boolean(),
@@ -132,7 +135,6 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     name,
     workload,
     durationMs = 20_000,
-    sometimes = [],
     clients = workload === undefined ? Number((given.setup ?? given.finalReads) !== undefined) : 3,
   } = given;
   const machines: Machines = given.machines ?? { etcd: etcd() };
@@ -151,12 +153,5 @@ export function withDefaults(given: Scenario, defaultName: string): CompleteScen
     machines,
     clients,
     durationMs,
-    sometimes: isGoalList(sometimes)
-      ? sometimes
-      : Object.entries(sometimes).map(([key, when]) => ({ goal: key, when, isWatched: true })),
   };
-}
-
-function isGoalList(goals: Scenario['sometimes']): goals is readonly Goal[] {
-  return Array.isArray(goals);
 }

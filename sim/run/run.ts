@@ -144,6 +144,8 @@ export class Run {
   /** Set if the workload is a program. */
   private readonly program: WorkloadRuntime | undefined;
   private readonly reads = new Reads();
+  /** The coverage goals that have a predicate. */
+  private readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
   private woundDown = false;
@@ -224,6 +226,9 @@ export class Run {
       },
     );
     this.state = this.createState();
+    this.goals = Object.entries(scenario.sometimes ?? {}).flatMap(([goal, holds]) =>
+      holds === 'reported' ? [] : { goal, holds },
+    );
     for (const { instance } of this.services)
       for (const each of instance.invariants ?? []) watchInvariant(world, each);
     if (request.faultSchedule !== undefined) this.scheduleFaults(request.faultSchedule);
@@ -312,13 +317,15 @@ export class Run {
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
       });
-    for (const { goal, when, isWatched } of this.request.scenario.sometimes)
-      if (isWatched === true)
-        world.observe(() => {
-          if (!world.reachedGoals.has(goal) && when?.(this.state) === true) world.reached(goal);
-        });
+    if (this.goals.length > 0) world.observe(() => this.evaluateGoals());
     if (this.request.faultSchedule === undefined) this.startNemesis();
     this.startWorkload();
+  }
+
+  private evaluateGoals(): void {
+    const { world, state } = this;
+    for (const { goal, holds } of this.goals)
+      if (!world.reachedGoals.has(goal) && holds(state) === true) world.reached(goal);
   }
 
   private startNemesis(): void {
@@ -491,7 +498,7 @@ export class Run {
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
       ...(this.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
     ];
-    for (const { goal, when } of scenario.sometimes) if (when?.(state) === true) world.reached(goal);
+    this.evaluateGoals();
     const checks = reports.flatMap((report) => report.checks);
     const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
     const verdict = {
@@ -555,7 +562,10 @@ export class Run {
       lanes: world.lanes,
       verdict,
       summary: this.summarize(),
-      sometimes: scenario.sometimes.map(({ goal }) => ({ goal, reached: world.reachedGoals.has(goal) })),
+      sometimes: Object.keys(scenario.sometimes ?? {}).map((goal) => ({
+        goal,
+        reached: world.reachedGoals.has(goal),
+      })),
       linearizations,
       ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
       ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
@@ -608,6 +618,9 @@ export class Run {
       file: (machine, path) => readFile(world, machine, path),
       get nowMs() {
         return world.scheduler.nowNs / nsPerMs;
+      },
+      get isFinal() {
+        return world.isOver;
       },
       get healedNs() {
         return world.healedNs;

@@ -371,7 +371,7 @@ class RunningTest {
     const resumedCount = this.results?.resumed.size ?? 0;
     const isOutOfTime = passes.length < this.seedCount;
     const reached = new Set(passes.flatMap((result) => result.reached));
-    const missed = this.scenario.sometimes.map(({ goal }) => goal).filter((goal) => !reached.has(goal));
+    const missed = Object.keys(this.scenario.sometimes ?? {}).filter((goal) => !reached.has(goal));
     if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
       throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
     const summary = [

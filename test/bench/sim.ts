@@ -89,7 +89,6 @@ function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload:
     durationMs: 60_000,
     workload: registers({ ...benchRegisters, pauseMeanMs }),
     *nemesis() {},
-    sometimes: [],
   };
 }
 

@@ -38,7 +38,6 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
       yield* nemesis.sleep(6950);
       yield* nemesis.bounce(1, 100);
     },
-    sometimes: [],
   };
   expect(runScenario({ scenario, seed: '1' }).info.verdict.passed).toBe(true);
   return left;

@@ -22,7 +22,6 @@ const calm: EtcdScenario = {
   durationMs: 10_000,
   workload: () => (function* () {})(),
   *nemesis() {},
-  sometimes: [],
 };
 
 const seconds = 1_000_000_000;
@@ -81,12 +80,9 @@ describe('an open loop', () => {
       yield* nemesis.sleep(4000);
       for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 150, syncMeanMs: 1 });
     },
-    sometimes: [
-      {
-        goal: 'turned away',
-        when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic),
-      },
-    ],
+    sometimes: {
+      'turned away': ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic),
+    },
   });
 
   it('drops arrivals only when too many are waiting', () => {

@@ -233,7 +233,6 @@ describe('a client that watches through the v2 API', () => {
         yield* nemesis.sleep(2500);
         yield* nemesis.bounce(1, 200);
       },
-      sometimes: [],
     };
     notesOf({ scenario, seed: '1', durationMs: scenario.durationMs });
     return seen;

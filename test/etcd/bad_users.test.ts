@@ -14,7 +14,6 @@ const calm: EtcdScenario = {
   durationMs: 3000,
   *workload() {},
   *nemesis() {},
-  sometimes: [],
 };
 
 it('every member rejects the promotion of an unknown member id', () => {

@@ -43,7 +43,6 @@ const calm: EtcdScenario = {
   durationMs: short.durationMs,
   workload: registers(mixedRegisters),
   *nemesis() {},
-  sometimes: [],
 };
 
 describe('a run', () => {

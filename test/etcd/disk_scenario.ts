@@ -34,7 +34,6 @@ export function diskScenario(
       }
       yield* script(nemesis);
     },
-    sometimes: [],
   };
 }
 

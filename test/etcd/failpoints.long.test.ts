@@ -100,7 +100,6 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
         if (isRare(site) || leader === 0) yield* nemesis.untilLeader();
       }
     },
-    sometimes: [],
   };
 }
 

@@ -28,7 +28,6 @@ export function scenarioWith(
       yield* nemesis.untilLeader();
       yield* script(nemesis);
     },
-    sometimes: [],
     ...change,
   };
 }

@@ -26,7 +26,7 @@ function runWith(script: (nemesis: EtcdNemesis) => Script): RunFile {
       yield* nemesis.untilLeader();
       yield* script(nemesis);
     },
-    sometimes: [{ goal: 'reached' }],
+    sometimes: { reached: 'reported' },
   };
   const file = runScenario({ scenario, seed: '1' });
   expect(file.info.verdict.violations).toEqual([]);

@@ -32,7 +32,7 @@ export function openCluster({ seed, clients, workload, bugs = [], ...options }: 
     clients,
     durationMs: 0,
     ...(workload && { workload }),
-    sometimes: [],
+    sometimes: {},
   };
   const run = openRun({ scenario, seed, bugs, faultSchedule: [] });
   return { cluster: clusterOf(run), run };

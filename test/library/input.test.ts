@@ -25,7 +25,12 @@ it.each([
     '`eventually["is up"].hold`. Did you mean holds?',
   ],
   [{ eventually: { up: { holds, withinMs: '1\n' } } }, ['eventually', 'up', 'withinMs'], 'found "1\\n".'],
-  [{ sometimes: [{ gaol: 'a' }] }, ['sometimes', 0, 'gaol'], '`sometimes[0].gaol`. Did you mean goal?'],
+  [{ sometimes: [{ goal: 'a' }] }, ['sometimes'], "`sometimes` to be goals by name, such as { 'a crash': ("],
+  [
+    { sometimes: { a: 'reportd' } },
+    ['sometimes', 'a'],
+    "`sometimes.a` to be a plain function, or 'reported'",
+  ],
   [{ nemesis: { nonsense: 1 } }, ['nemesis', 'nonsense'], 'The fields are '],
   [{ model: { inital: 0, step: holds } }, ['model', 'inital'], 'Did you mean initial?'],
   [{ consistency: 'strong' }, ['consistency'], 'to be "linearizable" or "sequential", found "strong".'],

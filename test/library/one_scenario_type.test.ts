@@ -38,7 +38,7 @@ describe.each([
       model: { initial: 0, step: (state) => state },
       always: { early: ({ nowMs }) => nowMs < 500 },
       eventually: { late: ({ nowMs }) => nowMs > 1000 },
-      sometimes: [{ goal: 'lost power', when: ({ summary }) => (crashes = summary.crashes) > 0 }],
+      sometimes: { 'lost power': ({ summary }) => (crashes = summary.crashes) > 0 },
       check: () => true,
     });
     expect([faultSchedule.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);

@@ -139,7 +139,7 @@ describe("a user's scenario", () => {
       [{ machines: { a: 0 } }, 'expected `machines.a` to be a service'],
       [{ durationMs: '10s' }, 'expected `durationMs` to be a whole number from 1 to 86400000, found "10s".'],
       [{ nemesis: 3 }, 'expected `nemesis` to be a function* that waits with yield* or an object, found 3.'],
-      [{ sometimes: [{ when: 1 }] }, 'expected `sometimes[0].goal` to be a string, found undefined.'],
+      [{ sometimes: { a: 1 } }, "expected `sometimes.a` to be a plain function, or 'reported', found 1."],
       [{ check: 3 }, 'expected `check` to be a plain function'],
     ];
     for (const [change, message] of cases)

@@ -20,7 +20,7 @@ function describeFailure({ scenario, seed, verdict }: RunInfo): string {
 describe(`at least ${seeds.least} seeds of every scenario`, () => {
   it.each(catalogue)('$name: all pass, digests differ, each goal is reached by some seed', (scenario) => {
     const infos: RunInfo[] = [];
-    const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
+    const missed = new Set(Object.keys(scenario.sometimes ?? {}));
     while (infos.length < (missed.size > 0 ? seeds.most : seeds.least)) {
       const { info } = runScenario({ scenario, seed: String(testSeed + infos.length) });
       for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);

@@ -15,7 +15,7 @@ describe('gossip membership keeps its guarantees', () => {
       expect([seed, ...info.verdict.violations.map(({ message }) => message)]).toEqual([seed]);
       for (const each of info.sometimes) if (each.reached) reached.add(each.goal);
     }
-    expect(reached.size).toBe(scenario.sometimes.length);
+    expect(reached.size).toBe(Object.keys(scenario.sometimes ?? {}).length);
   });
 });
 

@@ -279,7 +279,7 @@ it('the summary of a pass counts faults by family, without their repairs', () =>
       nemesis.heal();
       yield* nemesis.bounce(3, 100);
     },
-    sometimes: [{ goal: 'always', when: () => true }, { goal: 'never' }],
+    sometimes: { always: () => true, never: 'reported' },
     check: ({ logs }) => logs('up').length > logs('dwon').length,
   });
   expect(summarizePass(results)).toBe(

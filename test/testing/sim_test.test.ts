@@ -25,9 +25,9 @@ const picky = scenario({
     }),
   },
   *nemesis() {},
-  sometimes: [
-    { goal: 'a seven', when: ({ services }) => services.a[0]?.program?.seed.endsWith('7') === true },
-  ],
+  sometimes: {
+    'a seven': ({ services }) => services.a[0]?.program?.seed.endsWith('7') === true,
+  },
   check: ({ services }) => (services.a[0]?.program?.seed.endsWith('3') === true ? 'there was a three' : null),
 });
 

@@ -24,7 +24,7 @@ function stringsOfScenarios(): string[] {
   return [
     ...[...allScenarios, ...unlisted].flatMap(({ description, sometimes }) => [
       description,
-      ...sometimes.map(({ goal }) => goal),
+      ...Object.keys(sometimes ?? {}),
     ]),
     ...injectedBugs.flatMap((bug) => [
       bug.title,

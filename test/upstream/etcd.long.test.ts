@@ -42,7 +42,6 @@ describe.runIf(hasGo)('upstream etcd', () => {
       machines: { etcd: etcd({ members: 1, version: '3.6' }) },
       clients: 4,
       durationMs: 60_000,
-      sometimes: [],
       *workload(client) {
         for (let n = 0; !client.over; n++) {
           yield* client.put(`key${client.number}`, `${n}`.padEnd(3000, '.'));

@@ -19,7 +19,6 @@ const calm: EtcdScenario = {
     }
   },
   *nemesis() {},
-  sometimes: [],
 };
 
 const seconds = 1_000_000_000;

@@ -100,7 +100,7 @@ function scenarioText(
     '  *nemesis(nemesis) {',
     ...nemesisLines(info).map((line) => `    ${line}`),
     '  },',
-    `  sometimes: [${goals.join(', ')}],`,
+    ...(goals.length === 0 ? [] : [`  sometimes: { ${goals.join(', ')} },`]),
     '})',
   ].join('\n');
 }
@@ -110,16 +110,19 @@ function scenarioText(
  * the original scenario evaluates with a predicate at the end.
  */
 function reportedGoals(info: RunInfo): string[] {
-  return info.sometimes.filter(({ goal }) => isReported(info, goal)).map(({ goal }) => literal({ goal }));
+  return info.sometimes
+    .filter(({ goal }) => isReported(info, goal))
+    .map(({ goal }) => `${literal(goal)}: 'reported'`);
 }
 
 /**
  * Returns source code for all of the scenario's goals. Goals that this run reached through a predicate get a
- * predicate that is always true, so the exported test reaches the same goals as this run.
+ * predicate that is true at the end, so the exported test reaches the same goals as this run.
  */
 function reachedGoals(info: RunInfo): string[] {
-  return info.sometimes.map(({ goal, reached }) =>
-    reached && !isReported(info, goal) ? `{ goal: ${literal(goal)}, when: () => true }` : literal({ goal }),
+  return info.sometimes.map(
+    ({ goal, reached }) =>
+      `${literal(goal)}: ${reached && !isReported(info, goal) ? '({ isFinal }) => isFinal' : "'reported'"}`,
   );
 }
 

@@ -123,10 +123,11 @@ export interface Scenario<
     Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
   >;
   /**
-   * Coverage goals by name. Each must return true after some event of some seed. A list can also have goals
-   * that the nemesis reports, or that are evaluated only at the end.
+   * Coverage goals by name: situations that some seed should reach. A predicate is evaluated after every event
+   * once all services are up, and once more at the end. A goal that is `'reported'` has no predicate:
+   * `nemesis.reached(name)` or a service marks it.
    */
-  readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean>>> | readonly Goal<Of>[];
+  readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean> | 'reported'>>;
   /** The final assertion (`scenario/check`). It can also return reports with their own property ids. */
   check?(
     this: void,
@@ -152,8 +153,10 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   readonly clients: number;
   /** The length of the fault phase in virtual time. */
   readonly durationMs: number;
+  // Repeated so that TypeScript meets `RunState` before the workload's client when it infers the variance of
+  // `Of`. Otherwise a scenario of specific services is not assignable to `CompleteScenario`.
   /** The coverage goals. */
-  readonly sometimes: readonly Goal<Of>[];
+  readonly sometimes?: NonNullable<Scenario<Of>['sometimes']>;
   /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
   readonly expectsRequests?: boolean;
   /**
@@ -172,16 +175,6 @@ export interface Liveness<Of extends Machines = Machines, Input = unknown> {
   readonly withinMs?: number;
   /** Returns true once the property holds. A string explains why it does not hold yet. */
   holds(this: void, state: RunState<Of, Input>): boolean | string;
-}
-
-/** A coverage goal: a situation that some seed of the scenario should reach. */
-export interface Goal<Of extends Machines = Machines> {
-  /** The goal's name in reports. */
-  readonly goal: string;
-  /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
-  when?(this: void, state: RunState<Of>): boolean;
-  /** Whether `when` is also evaluated after every event, once all services are up (default false). */
-  readonly isWatched?: boolean;
 }
 
 /** The record of a run's workload. */
@@ -203,6 +196,8 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
   extends WorkloadRecord, WithInput<Input> {
   /** True virtual time. */
   readonly nowMs: number;
+  /** Whether the run has ended. It is true only for `check` and for the last evaluation of `sometimes`. */
+  readonly isFinal: boolean;
   /** The state that each service exposes, by its name in `machines`. */
   readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
   /**

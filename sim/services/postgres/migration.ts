@@ -83,7 +83,6 @@ function runProgram(name: string, options: ServerOptions, image: FileImage, prog
       machines: { [name]: server, [machine]: { ...program, members: 1 } },
       clients: 0,
       durationMs: 1000 * durationSeconds,
-      sometimes: [],
     },
   });
   try {

@@ -26,7 +26,6 @@ function quiet(over: Partial<EtcdScenario>): EtcdScenario {
     *nemesis(nemesis) {
       yield* nemesis.sleep(1);
     },
-    sometimes: [],
     ...over,
   };
 }
@@ -60,10 +59,10 @@ describe('a scenario’s custom checks', () => {
   });
 
   it('can define coverage goals over client records', () => {
-    const sometimes: EtcdScenario['sometimes'] = [
-      { goal: 'six notes', when: ({ notes }) => notes.length === 6 },
-      { goal: 'seven notes', when: ({ notes }) => notes.length === 7 },
-    ];
+    const sometimes: EtcdScenario['sometimes'] = {
+      'six notes': ({ notes }) => notes.length === 6,
+      'seven notes': ({ notes }) => notes.length === 7,
+    };
     const { info } = runScenario({ scenario: quiet({ sometimes }), seed: '1' });
     expect(info.sometimes.map(({ reached }) => reached)).toEqual([true, false]);
   });

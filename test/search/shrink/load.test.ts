@@ -15,7 +15,6 @@ const calm: EtcdScenario = {
   durationMs: 4000,
   workload: registers(mixedRegisters),
   *nemesis() {},
-  sometimes: [],
 };
 
 function callsOf(load: readonly ClientLoad[], client: number) {

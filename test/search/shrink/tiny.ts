@@ -26,7 +26,6 @@ export const tiny: EtcdScenario = {
       for (const member of nemesis.members) nemesis.restart(member);
     }
   },
-  sometimes: [],
 };
 
 /**
@@ -52,5 +51,4 @@ export const alwaysFailing: EtcdScenario = {
     const violations = third === undefined ? [] : [{ ...verbatim('a third write'), atNs: third.ns }];
     return [{ id: 'never three', guarantee: 'None; a test.', violations }];
   },
-  sometimes: [],
 };

@@ -17,7 +17,7 @@ const body = (nemesis: string): string => `
   *nemesis(nemesis) {
     ${nemesis}
   },
-  sometimes: [{ goal: 'a leader was elected', when: ({ services }) => services.etcd.facts.leaderTerms > 0 }],
+  sometimes: { 'a leader was elected': ({ services }) => services.etcd.facts.leaderTerms > 0 },
 `;
 
 const usual =
