@@ -61,7 +61,7 @@ function* enableAuth(client: WorkloadClient, users: readonly string[] = []): Scr
     const returnNs = yield* client.etcd.now();
     for (const access of ['read', 'write'] as const) {
       const change: PermissionChange = { user, key: user, access, allowed: true, callNs, returnNs };
-      client.note('change', change);
+      client.log('change', change);
     }
   }
   yield* callUntilOk(client, { kind: 'auth_enable', auth_enable: {} });
@@ -71,7 +71,7 @@ function* enableAuth(client: WorkloadClient, users: readonly string[] = []): Scr
 /** Records a successful read or write of a key, for the permission check. */
 function noteSuccess(client: WorkloadClient, done: Omit<Attempt, 'succeeded'>): void {
   const attempt: Attempt = { ...done, succeeded: true };
-  client.note('attempt', attempt);
+  client.log('attempt', attempt);
 }
 
 /** By this time a leader is elected and the users exist. The scenarios start their steps at this time. */

@@ -108,20 +108,20 @@ export function* putWithLease(
 }
 
 /**
- * Polls a leased key. Records the note `gone` if the key is deleted within the TTL plus `graceMs`, and the
- * note `immortal` otherwise.
+ * Polls a leased key. Logs `gone` if the key is deleted within the TTL plus `graceMs`, and `immortal`
+ * otherwise.
  */
 export function* awaitExpiry(client: WorkloadClient, key: string, ttlSeconds: number): Script {
   const endNs = (yield* client.etcd.now()) + (ttlSeconds * 1000 + graceMs) * 1_000_000;
   while ((yield* client.etcd.now()) < endNs) {
     const got = yield* client.etcd.get(bytes(key));
     if (got.status === 'ok' && got.response.count === 0) {
-      client.note('gone', { key });
+      client.log('gone', { key });
       return;
     }
     yield* client.sleep(300);
   }
-  client.note('immortal', { key });
+  client.log('immortal', { key });
 }
 
 /** Puts a leased key, never renews the lease, and waits for it to expire. */

@@ -3,9 +3,10 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import { authChurn as workload, authWindDownMs, checkAuthAttempts } from '../workloads/auth.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs } from '../workloads/client_logs.ts';
 
-function tried({ notes }: WorkloadRecord, succeeded: boolean): boolean {
-  return notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded === succeeded);
+function tried(observed: WorkloadRecord, succeeded: boolean): boolean {
+  return clientLogs<Attempt>(observed, 'attempt').some(({ data }) => data.succeeded === succeeded);
 }
 
 export const authChurn: EtcdScenario = {

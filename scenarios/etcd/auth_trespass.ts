@@ -6,6 +6,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { authChurn, authWindDownMs, checkAuthAttempts, userPassword } from '../workloads/auth.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 
 /**
  * The number of the client that holds leases. It is the last client: the earlier ones act as root and as
@@ -54,10 +55,10 @@ export const authTrespass: EtcdScenario = {
   windDownMs: authWindDownMs + leaseWindDownMs,
   check: (observed) => [...checkAuthAttempts(observed), ...checkLeaseHolders(observed)],
   sometimes: {
-    'a permitted request succeeded': atEnd(({ notes }) =>
-      notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded),
+    'a permitted request succeeded': atEnd((observed) =>
+      clientLogs<Attempt>(observed, 'attempt').some(({ data }) => data.succeeded),
     ),
-    'a lease ended': atEnd(({ notes }) => notes.some(({ topic }) => topic === 'gone')),
+    'a lease ended': atEnd(hasLogged('gone')),
     'a member caught up from a snapshot': atEnd(({ services }) => services.etcd.facts.snapshotsInstalled > 0),
     'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
   },

@@ -4,9 +4,9 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { noted } from '../workloads/traffic.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 
 const retentionMs = 2000;
 /**
@@ -42,10 +42,10 @@ function* untilCompacted(client: WorkloadClient, revision: number, calledNs: num
     if (client.over) quietMs += pauseMs;
     if (got.status !== 'ok' && got.message === errors.compacted.message) {
       const keptMs = Math.floor(((yield* etcd.now()) - calledNs) / nsPerMs);
-      return client.note(keptMs < retentionMs ? 'wrong' : 'compacted', { revision, keptMs });
+      return client.log(keptMs < retentionMs ? 'wrong' : 'compacted', { revision, keptMs });
     }
   }
-  client.note('wrong', { revision });
+  client.log('wrong', { revision });
 }
 
 interface Retention {
@@ -86,16 +86,17 @@ export const autoCompaction: EtcdScenario = {
       nemesis.heal();
     }
   },
-  check: ({ notes }) => [
+  check: (observed) => [
     {
       id: 'etcd/history-retention',
       guarantee:
         'A revision stays readable for the retention period, and is compacted once a newer revision is that old (etcd: --auto-compaction-retention).',
-      detail: msg('retention/checked', '{revisions} revisions', { revisions: notes.length }),
-      violations: notes
-        .filter(({ topic }) => topic === 'wrong')
-        .map(({ data, ns }) => ({ ...describe(data as Retention), atNs: ns })),
+      detail: msg('retention/checked', '{revisions} revisions', { revisions: clientLogs(observed).length }),
+      violations: clientLogs(observed, 'wrong').map(({ data, ns }) => ({
+        ...describe(data as Retention),
+        atNs: ns,
+      })),
     },
   ],
-  sometimes: { 'a revision was compacted automatically': atEnd(noted('compacted')) },
+  sometimes: { 'a revision was compacted automatically': atEnd(hasLogged('compacted')) },
 };

@@ -6,6 +6,7 @@ import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { checkUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const clients = 10;
 const vanished = 'a client vanished with a request in flight, a lease and a watch';
@@ -40,13 +41,14 @@ function* leaveOpen(client: WorkloadClient): Script {
   }
 }
 
-/** Records a note for each key that is deleted because its client's lease expired. */
+/** Logs each key that is deleted because its client's lease expired. */
 function* watchCleanup(client: WorkloadClient): Script {
   const watch = yield* client.etcd.watch(prefixRange(bytes(leftBehind)));
   for (;;) {
     const response = yield* watch.next(10_000);
     if (response?.kind !== 'events') continue;
-    for (const { type, kv } of response.events) if (type === 'DELETE') client.note('inherited', kv.key);
+    for (const { type, kv } of response.events)
+      if (type === 'DELETE') client.log('inherited', { key: kv.key });
   }
 }
 
@@ -83,9 +85,7 @@ export const badClients: EtcdScenario = {
   check: checkUndisturbed,
   sometimes: {
     [vanished]: 'reported',
-    'a key was deleted when a vanished client’s lease expired': atEnd(({ notes }) =>
-      notes.some(({ topic }) => topic === 'inherited'),
-    ),
+    'a key was deleted when a vanished client’s lease expired': atEnd(hasLogged('inherited')),
     'a request timed out on a client that had stopped reading': atEnd(
       ({ services }) => services.etcd.facts.unknownOperations > 0,
     ),

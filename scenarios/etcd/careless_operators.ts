@@ -6,8 +6,9 @@ import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.t
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
-import { noted, roles } from '../workloads/traffic.ts';
+import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 /**
  * Member numbers from this one on have no machine. Such members are added only as learners and never start,
@@ -22,7 +23,7 @@ function* operator(client: WorkloadClient): Script {
   while (!client.over) {
     const request = anyChange(client, absent);
     const outcome = yield* etcd.call(request, { endpoint: nodeId(random.between(1, client.members)) });
-    client.note(outcome.status === 'ok' ? request.kind : outcome.message, {});
+    client.log(outcome.status === 'ok' ? request.kind : outcome.message, {});
     if (request.kind === 'member_remove' && random.chance(1, 3)) absent++;
     yield* client.sleep(random.between(20, 300));
     // Disarm all alarms on every iteration, because an earlier alarm request may take effect late, or an
@@ -93,9 +94,9 @@ export const carelessOperators: EtcdScenario = {
     }
   },
   sometimes: {
-    'a member’s address was updated': atEnd(noted('member_update')),
-    'a learner that never started was removed': atEnd(noted('member_remove')),
-    'a duplicate address was rejected': atEnd(noted(errors.peerUrlExists.message)),
-    'a second learner was rejected': atEnd(noted(errors.tooManyLearners.message)),
+    'a member’s address was updated': atEnd(hasLogged('member_update')),
+    'a learner that never started was removed': atEnd(hasLogged('member_remove')),
+    'a duplicate address was rejected': atEnd(hasLogged(errors.peerUrlExists.message)),
+    'a second learner was rejected': atEnd(hasLogged(errors.tooManyLearners.message)),
   },
 };

@@ -4,6 +4,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const prefix = 'log/';
 const all = prefixRange(bytes(prefix));
@@ -42,7 +43,7 @@ function* watchFromCompaction(client: WorkloadClient): Script {
   yield* probe.cancel();
   if (first?.kind !== 'compacted') return;
   const watch = yield* etcd.watch({ ...all, start_revision: first.compactRevision });
-  client.note('edge', { revision: first.compactRevision });
+  client.log('edge', { revision: first.compactRevision });
   yield* etcd.sleep(random.between(150, 600));
   yield* watch.cancel();
 }
@@ -104,8 +105,6 @@ export const cleaningUp: EtcdScenario = {
   },
   sometimes: {
     [midway]: 'reported',
-    'a watch began at the revision of a compaction': atEnd(({ notes }) =>
-      notes.some(({ topic }) => topic === 'edge'),
-    ),
+    'a watch began at the revision of a compaction': atEnd(hasLogged('edge')),
   },
 };

@@ -2,6 +2,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const fastLed = 'a leader with a fast clock managed the leases';
 const slowLed = 'a leader with a slow clock managed the leases';
@@ -48,8 +49,6 @@ export const clockDrift: EtcdScenario = {
   sometimes: {
     [fastLed]: 'reported',
     [slowLed]: 'reported',
-    'a lease expired without being renewed': atEnd(({ notes }) =>
-      notes.some(({ topic }) => topic === 'gone'),
-    ),
+    'a lease expired without being renewed': atEnd(hasLogged('gone')),
   },
 };

@@ -3,6 +3,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const replaced = 'the leader’s disk stalled until another leader was elected, then recovered';
 const writer = 6;
@@ -38,8 +39,6 @@ export const hungLeader: EtcdScenario = {
   check: checkLeaseHolders,
   sometimes: {
     [replaced]: 'reported',
-    'a lease expired without being renewed': atEnd(({ notes }) =>
-      notes.some(({ topic }) => topic === 'gone'),
-    ),
+    'a lease expired without being renewed': atEnd(hasLogged('gone')),
   },
 };

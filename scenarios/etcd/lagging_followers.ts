@@ -2,6 +2,7 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const futureRevisionRead = 'a lagging member received a read for a revision that it did not have yet';
 const readBehind = 'a lagging member served a serializable read';
@@ -22,7 +23,7 @@ export const laggingFollowers: EtcdScenario = {
     pauseMeanMs: 20,
     onOutcome: (client, choice, { status, ...outcome }) => {
       if (status === 'fail' && 'message' in outcome && /future revision/.test(outcome.message))
-        client.note('future-revision', { choice });
+        client.log('future-revision', { choice });
     },
   }),
   *nemesis(nemesis) {
@@ -53,7 +54,7 @@ export const laggingFollowers: EtcdScenario = {
     }
   },
   sometimes: {
-    [futureRevisionRead]: atEnd(({ notes }) => notes.some(({ topic }) => topic === 'future-revision')),
+    [futureRevisionRead]: atEnd(hasLogged('future-revision')),
     [readBehind]: 'reported',
   },
 };

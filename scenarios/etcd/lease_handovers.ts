@@ -10,6 +10,7 @@ import {
 } from '../workloads/lease_handovers.ts';
 import { roles } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const parts = 3;
 const restarted = 'a follower was restarted';
@@ -79,7 +80,7 @@ export const leaseHandOvers: EtcdScenario = {
   sometimes: {
     [restarted]: 'reported',
     [stalled]: 'reported',
-    'a lease ended': atEnd(({ notes }) => notes.some(({ topic }) => topic === 'ended')),
+    'a lease ended': atEnd(hasLogged('ended')),
     'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
   },
 };

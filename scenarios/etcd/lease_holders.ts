@@ -2,6 +2,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import { checkLeaseHolders, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const pausedOut = 'a leader was paused until another was elected, and resumed with stale leases';
 
@@ -69,9 +70,7 @@ export const leaseHoldersScenario: EtcdScenario = {
   check: checkLeaseHolders,
   sometimes: {
     [pausedOut]: 'reported',
-    'a lease expired without being renewed': atEnd(({ notes }) =>
-      notes.some(({ topic }) => topic === 'gone'),
-    ),
+    'a lease expired without being renewed': atEnd(hasLogged('gone')),
     'the leader changed': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
   },
 };

@@ -3,6 +3,7 @@ import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { turnedAwayTopic } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const shed = 'operations were shed because too many queued up during a disk stall';
 const backlogCleared = 'the cluster cleared its backlog and kept up again';
@@ -42,7 +43,7 @@ export const openLoop: EtcdScenario = {
     }
   },
   sometimes: {
-    [shed]: atEnd(({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic)),
+    [shed]: atEnd(hasLogged(turnedAwayTopic)),
     [backlogCleared]: 'reported',
   },
 };

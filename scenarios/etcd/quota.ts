@@ -5,8 +5,8 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkSpaceAlarm, noSpace } from '../workloads/space.ts';
-import { noted } from '../workloads/traffic.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const prefix = 'big/';
 
@@ -23,17 +23,17 @@ function* fill(client: WorkloadClient): Script {
     const key = bytes(`${prefix}c${client.number}.${random.below(20)}`);
     const put = yield* etcd.put(key, bytes(`${client.number}.${count}.${'x'.repeat(4000)}`));
     if (put.status === 'ok') {
-      if (refused) client.note('room', {});
+      if (refused) client.log('room', {});
       refused = false;
       continue;
     }
     if (put.message !== noSpace) continue;
     refused = true;
-    client.note('full', {});
+    client.log('full', {});
     // Reads and deletes still work when the database is full.
     const got = yield* etcd.get(key);
     const deleted = yield* etcd.delete(key);
-    if (got.status === 'ok' && deleted.status === 'ok') client.note('deleted', {});
+    if (got.status === 'ok' && deleted.status === 'ok') client.log('deleted', {});
     yield* client.sleep(200);
   }
 }
@@ -49,7 +49,7 @@ function* makeRoom(client: WorkloadClient): Script {
     const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
     const alarms =
       listed.status === 'ok' && listed.response.kind === 'alarm' ? listed.response.alarm.alarms : null;
-    if (alarms !== null && alarms.length > 0) client.note('alarm', {});
+    if (alarms !== null && alarms.length > 0) client.log('alarm', {});
     if (alarms === null || (alarms.length === 0 && !client.over)) continue;
     if (!(yield* empty(client))) continue;
     for (const { memberID, alarm } of alarms) {
@@ -106,8 +106,8 @@ export const quota: EtcdScenario = {
   windDownMs: quotaWindDownMs,
   check: checkSpaceAlarm,
   sometimes: {
-    'the database was full': atEnd(noted('full')),
-    'a full database still served reads and deletes': atEnd(noted('deleted')),
-    'a write succeeded after the alarm was disarmed': atEnd(noted('room')),
+    'the database was full': atEnd(hasLogged('full')),
+    'a full database still served reads and deletes': atEnd(hasLogged('deleted')),
+    'a write succeeded after the alarm was disarmed': atEnd(hasLogged('room')),
   },
 };

@@ -12,17 +12,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import {
-  checkOf,
-  nameOf,
-  recipeNemesis,
-  Topic,
-  faultsDescription,
-  withoutGaps,
-} from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const ttlSeconds = 2;
 /**
@@ -43,16 +37,18 @@ interface Round {
   readonly round: string;
 }
 
-const waiting = new Topic<{ readonly fromNs: number }>('gate-crossed');
-const closing = new Topic<{ readonly fromNs: number }>('gate-closed');
-const opening = new Topic<null>('gate-opening');
-const came = new Topic<Round>('barrier-came');
-const passed = new Topic<Round>('barrier-passed');
-const leaving = new Topic<Round>('barrier-leaving');
-const left = new Topic<Round>('barrier-left');
-/** Recorded when a participant loses its session after entering the barrier. */
-const dropped = new Topic<Round>('barrier-dropped');
-const cameAgain = new Topic<Round>('barrier-came-again');
+const { log, logged } = typedLogs<{
+  'gate-crossed': { readonly fromNs: number };
+  'gate-closed': { readonly fromNs: number };
+  'gate-opening': undefined;
+  'barrier-came': Round;
+  'barrier-passed': Round;
+  'barrier-leaving': Round;
+  'barrier-left': Round;
+  /** Recorded when a participant loses its session after entering the barrier. */
+  'barrier-dropped': Round;
+  'barrier-came-again': Round;
+}>();
 
 export function barrierWorkload(parts: typeof barrierParts = barrierParts): Workload {
   return (client) => {
@@ -71,7 +67,7 @@ function* keeper(client: WorkloadClient): Script {
     yield* client.sleep(client.random.below(1500));
     const fromNs = yield* client.etcd.now();
     const held = yield* barrier.hold();
-    if (held.status === 'ok' && held.value) closing.note(client, { fromNs });
+    if (held.status === 'ok' && held.value) log(client, 'gate-closed', { fromNs });
     yield* client.sleep(client.random.between(100, 1500));
     yield* open(client, barrier);
   }
@@ -79,7 +75,7 @@ function* keeper(client: WorkloadClient): Script {
 }
 
 function* open(client: WorkloadClient, barrier: Barrier): Script {
-  opening.note(client, null);
+  log(client, 'gate-opening');
   yield* barrier.release(5000);
 }
 
@@ -89,9 +85,10 @@ function* participant(client: WorkloadClient, parts: typeof barrierParts): Scrip
     const round = `round${number}`;
     const fromNs = yield* etcd.now();
     const crossed = yield* new Barrier(etcd, gate).wait(6000);
-    if (crossed.status === 'ok') waiting.note(client, { fromNs });
-    came.note(client, { round });
-    while (!client.over && !(yield* takePart(client, round, parts))) cameAgain.note(client, { round });
+    if (crossed.status === 'ok') log(client, 'gate-crossed', { fromNs });
+    log(client, 'barrier-came', { round });
+    while (!client.over && !(yield* takePart(client, round, parts)))
+      log(client, 'barrier-came-again', { round });
   }
 }
 
@@ -114,51 +111,61 @@ function* takePart(client: WorkloadClient, round: string, parts: typeof barrierP
     else yield* session.close(3000);
     return false;
   }
-  passed.note(client, { round });
+  log(client, 'barrier-passed', { round });
   yield* client.sleep(random.below(200));
-  leaving.note(client, { round });
+  log(client, 'barrier-leaving', { round });
   const out = yield* barrier.leave(8000);
-  if (!(yield* session.isAlive())) dropped.note(client, { round });
-  if (out.status === 'ok') left.note(client, { round });
+  if (!(yield* session.isAlive())) log(client, 'barrier-dropped', { round });
+  if (out.status === 'ok') log(client, 'barrier-left', { round });
   yield* session.close(3000);
   return true;
 }
 
-function passagesOf(observed: WorkloadRecord, from: Topic<Round>, to: Topic<Round>): Passage[] {
-  const ends = to.of(observed);
-  return from.of(observed).map((note) => {
-    const { round } = note.data;
-    const end = ends.find(({ client, data }) => client === note.client && data.round === round);
-    return { round, participant: nameOf(note), callNs: note.ns, returnNs: end?.ns ?? null };
+function passagesOf(
+  observed: WorkloadRecord,
+  from: 'barrier-came' | 'barrier-leaving',
+  to: 'barrier-passed' | 'barrier-left',
+): Passage[] {
+  const ends = logged(observed, to);
+  return logged(observed, from).map((line) => {
+    const { round } = line.data;
+    const end = ends.find(({ client, data }) => client === line.client && data.round === round);
+    return { round, participant: nameOf(line), callNs: line.ns, returnNs: end?.ns ?? null };
   });
 }
 
 function closuresOf(observed: WorkloadRecord): Closure[] {
-  const openings = opening.of(observed);
-  return closing.of(observed).map(({ ns, data: { fromNs } }) => {
+  const openings = logged(observed, 'gate-opening');
+  return logged(observed, 'gate-closed').map(({ ns, data: { fromNs } }) => {
     const releasedNs = openings.find((each) => each.ns >= ns)?.ns ?? null;
     return { gate: 'the gate', callNs: fromNs, returnNs: ns, releasedNs };
   });
 }
 
 function barrierFacts(observed: WorkloadRecord): { readonly rounds: number; readonly cameAgain: number } {
-  const rounds = new Set(left.of(observed).map(({ data }) => data.round));
-  const again = cameAgain.of(observed).filter(({ data }) => rounds.has(data.round));
+  const rounds = new Set(logged(observed, 'barrier-left').map(({ data }) => data.round));
+  const again = logged(observed, 'barrier-came-again').filter(({ data }) => rounds.has(data.round));
   return { rounds: rounds.size, cameAgain: again.length };
 }
 
 function checkBarrierProperties(observed: WorkloadRecord): PropertyReport[] {
-  const entries = passagesOf(observed, came, passed);
+  const entries = passagesOf(observed, 'barrier-came', 'barrier-passed');
   // Exclude rounds in which a participant lost its session or had to enter again, because the others must
   // treat it as having left. Also exclude rounds in which a participant was still waiting when the run ended.
-  const broken = new Set([...dropped.of(observed), ...cameAgain.of(observed)].map(({ data }) => data.round));
+  const broken = new Set(
+    [...logged(observed, 'barrier-dropped'), ...logged(observed, 'barrier-came-again')].map(
+      ({ data }) => data.round,
+    ),
+  );
   for (const { round, returnNs } of entries) if (returnNs === null) broken.add(round);
-  const exits = passagesOf(observed, leaving, left).filter(({ round }) => !broken.has(round));
-  const crossings = waiting.of(observed).map((note): Crossing => ({
+  const exits = passagesOf(observed, 'barrier-leaving', 'barrier-left').filter(
+    ({ round }) => !broken.has(round),
+  );
+  const crossings = logged(observed, 'gate-crossed').map((line): Crossing => ({
     gate: 'the gate',
-    participant: nameOf(note),
-    callNs: note.data.fromNs,
-    returnNs: note.ns,
+    participant: nameOf(line),
+    callNs: line.data.fromNs,
+    returnNs: line.ns,
   }));
   return [
     checkOf(

@@ -7,10 +7,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const prefix = bytes('config/');
 /** These two keys always change together. */
@@ -34,12 +35,12 @@ const configParts = {
   follow: (etcd: EtcdClient): AnyFollower => new ConfigFollower(etcd, prefix),
 };
 
-const view = new Topic<{ readonly follower: string; readonly revision: number; readonly content: string }>(
-  'config-view',
-);
-const reloaded = new Topic<null>('config-read-again');
-const last = new Topic<{ readonly content: string }>('config-last');
-const mixed = new Topic<{ readonly content: string }>('config-mixed');
+const { log, logged } = typedLogs<{
+  'config-view': { readonly follower: string; readonly revision: number; readonly content: string };
+  'config-read-again': undefined;
+  'config-last': { readonly content: string };
+  'config-mixed': { readonly content: string };
+}>();
 
 /**
  * The first client updates several values at a time and compacts the history. The others follow the
@@ -70,7 +71,7 @@ function* publisher(client: WorkloadClient): Script {
     const values = got.response.kvs.map(
       ({ key, value }) => [text(key).slice(prefix.length), text(value)] as const,
     );
-    last.note(client, { content: contentOf(values) });
+    log(client, 'config-last', { content: contentOf(values) });
     return;
   }
 }
@@ -97,7 +98,7 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
       if (client.over && overNs === Infinity) overNs = now;
       if (now > overNs + followOnMs * nsPerMs) return;
       const configuration = yield* following.next(500);
-      if (following.snapshots > Math.max(1, snapshots)) reloaded.note(client, null);
+      if (following.snapshots > Math.max(1, snapshots)) log(client, 'config-read-again');
       ({ snapshots } = following);
       // Once the fault phase is over, do not replace this `ConfigFollower` with a new one, because the check
       // requires it to see the final configuration.
@@ -105,15 +106,18 @@ function* follower(client: WorkloadClient, parts: typeof configParts): Script {
       if (configuration === null) continue;
       const values = [...configuration.values].map(([key, value]) => [text(key), text(value)] as const);
       const content = contentOf(values);
-      view.note(client, { follower: name, revision: configuration.revision, content });
+      log(client, 'config-view', { follower: name, revision: configuration.revision, content });
       const paired = pair.map((each) => configuration.values.get(each));
-      if (new Set(paired).size > 1) mixed.note(client, { content });
+      if (new Set(paired).size > 1) log(client, 'config-mixed', { content });
     }
   }
 }
 
 function configFacts(observed: WorkloadRecord): { readonly views: number; readonly reloads: number } {
-  return { views: view.of(observed).length, reloads: reloaded.of(observed).length };
+  return {
+    views: logged(observed, 'config-view').length,
+    reloads: logged(observed, 'config-read-again').length,
+  };
 }
 
 /** Returns the name of the last `ConfigFollower` that each client started. */
@@ -122,11 +126,11 @@ function lastFollowers(views: readonly View[], clientOf: (position: number) => s
 }
 
 function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
-  const notes = view.of(observed);
-  const views = notes.map(({ data }) => data);
-  const [end] = last.of(observed);
+  const lines = logged(observed, 'config-view');
+  const views = lines.map(({ data }) => data);
+  const [end] = logged(observed, 'config-last');
   const { reloads } = configFacts(observed);
-  const followers = lastFollowers(views, (position) => nameOf(notes[position] ?? { client: 0 }));
+  const followers = lastFollowers(views, (position) => nameOf(lines[position] ?? { client: 0 }));
   const found = checkFollowers(
     views,
     observed.woundDown && end !== undefined ? { content: end.data.content, followers } : null,
@@ -143,18 +147,18 @@ function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
         reloads,
       }),
       found,
-      (position) => notes[position]?.ns ?? 0,
+      (position) => lines[position]?.ns ?? 0,
     ),
     {
       id: 'config/atomic-updates',
       guarantee: 'values that were changed in one txn are seen together (etcd API: watch, atomic)',
       detail: msg('check/views', '{count} views', { count: views.length }),
-      violations: mixed.of(observed).map((note) => ({
+      violations: logged(observed, 'config-mixed').map((line) => ({
         ...msg('config/mixed', '{client} saw the configuration {content}, which was never published', {
-          client: nameOf(note),
-          content: note.data.content,
+          client: nameOf(line),
+          content: line.data.content,
         }),
-        atNs: note.ns,
+        atNs: line.ns,
       })),
     },
   ];

@@ -11,10 +11,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const ttlSeconds = 3;
 const service = bytes('services/shop');
@@ -39,10 +40,12 @@ interface Life {
   readonly renewedNs: number;
 }
 
-const living = new Topic<Life>('service-living');
-const crashing = new Topic<Life>('service-crashing');
-const quitting = new Topic<{ readonly instance: string }>('service-leaving');
-const listing = new Topic<{ readonly instance: string; readonly listed: boolean }>('service-listing');
+const { log, logged } = typedLogs<{
+  'service-living': Life;
+  'service-crashing': Life;
+  'service-leaving': { readonly instance: string };
+  'service-listing': { readonly instance: string; readonly listed: boolean };
+}>();
 
 /**
  * Odd-numbered clients run instances that live for a while, then unregister or crash. Even-numbered clients
@@ -70,13 +73,13 @@ function* instances(client: WorkloadClient, parts: typeof discoveryParts): Scrip
       }
     }
     if ((yield* session.isAlive()) && random.chance(1, 3)) {
-      quitting.note(client, { instance });
+      log(client, 'service-leaving', { instance });
       yield* unregister(session, service, bytes(instance), 3000);
       yield* session.close(3000);
     } else {
       renewedNs = yield* noteLiving(client, session, instance, renewedNs);
       yield* session.abandon();
-      crashing.note(client, { instance, renewedNs });
+      log(client, 'service-crashing', { instance, renewedNs });
     }
   }
 }
@@ -90,7 +93,7 @@ function* noteLiving(
   const untilNs = yield* session.aliveUntilNs();
   if (untilNs === 0) return known;
   const renewedNs = untilNs - session.ttlSeconds * 1000 * nsPerMs;
-  if (renewedNs > known) living.note(client, { instance, renewedNs });
+  if (renewedNs > known) log(client, 'service-living', { instance, renewedNs });
   return renewedNs;
 }
 
@@ -110,15 +113,17 @@ function* watcher(client: WorkloadClient): Script {
 }
 
 function noteListing(client: WorkloadClient, all: Set<string>, instance: string, listed: boolean): void {
-  listing.note(client, { instance, listed });
+  log(client, 'service-listing', { instance, listed });
   if (listed) all.add(instance);
   else all.delete(instance);
 }
 
 function registrationsOf(observed: WorkloadRecord): Registration[] {
-  const crashes = new Map(crashing.of(observed).map((note) => [note.data.instance, note]));
-  const leaves = new Map(quitting.of(observed).map(({ ns, data }) => [data.instance, ns]));
-  const renewals = new Map(living.of(observed).map(({ data }) => [data.instance, data.renewedNs]));
+  const crashes = new Map(logged(observed, 'service-crashing').map((line) => [line.data.instance, line]));
+  const leaves = new Map(logged(observed, 'service-leaving').map(({ ns, data }) => [data.instance, ns]));
+  const renewals = new Map(
+    logged(observed, 'service-living').map(({ data }) => [data.instance, data.renewedNs]),
+  );
   return [...renewals].map(([instance, renewedNs]) => ({
     instance,
     ttlNs: ttlSeconds * 1000 * nsPerMs,
@@ -129,15 +134,17 @@ function registrationsOf(observed: WorkloadRecord): Registration[] {
 }
 
 function discoveryFacts(observed: WorkloadRecord): { readonly expired: number } {
-  const crashed = new Set(crashing.of(observed).map(({ data }) => data.instance));
-  const gone = listing.of(observed).filter(({ data }) => !data.listed && crashed.has(data.instance));
+  const crashed = new Set(logged(observed, 'service-crashing').map(({ data }) => data.instance));
+  const gone = logged(observed, 'service-listing').filter(
+    ({ data }) => !data.listed && crashed.has(data.instance),
+  );
   return { expired: new Set(gone.map(({ data }) => data.instance)).size };
 }
 
 function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
   const registrations = registrationsOf(observed);
-  const notes = listing.of(observed);
-  const sightings = notes.map((note): Sighting => ({ watcher: nameOf(note), ns: note.ns, ...note.data }));
+  const lines = logged(observed, 'service-listing');
+  const sightings = lines.map((line): Sighting => ({ watcher: nameOf(line), ns: line.ns, ...line.data }));
   // The time by which all crashed instances must be unlisted. It is null, which skips that check, if the run
   // ended before the watching clients had finished.
   const calmNs = observed.woundDown ? observed.healedNs + (ttlSeconds * 1000 + slackMs) * nsPerMs : null;
@@ -153,7 +160,7 @@ function checkDiscoveryRecipe(observed: WorkloadRecord): PropertyReport[] {
         expired: discoveryFacts(observed).expired,
       }),
       checkRegistrations(registrations, sightings, { calmNs, slackNs: slackMs * nsPerMs }),
-      (position) => notes[position]?.ns ?? 0,
+      (position) => lines[position]?.ns ?? 0,
     ),
   ];
 }

@@ -13,17 +13,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import {
-  checkOf,
-  nameOf,
-  recipeNemesis,
-  Topic,
-  faultsDescription,
-  withoutGaps,
-} from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, faultsDescription, withoutGaps } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const ttlSeconds = 2;
 const electionName = bytes('election');
@@ -35,14 +29,14 @@ export const electionParts = {
   observer: (etcd: EtcdClient): Pick<LeaderObserver, 'next'> => new LeaderObserver(etcd, electionName),
 };
 
-const proclaiming = new Topic<{ readonly value: string }>('election-saying');
-const elected = new Topic<{ readonly token: number; readonly requestedNs: number }>('election-won');
-const sure = new Topic<{ readonly token: number; readonly sureUntilNs: number }>('election-sure');
-const resigning = new Topic<{ readonly token: number }>('election-resigning');
-const refused = new Topic<{ readonly token: number }>('election-refused');
-const seen = new Topic<{ readonly token: number; readonly value: string; readonly modRevision: number }>(
-  'election-seen',
-);
+const { log, logged } = typedLogs<{
+  'election-saying': { readonly value: string };
+  'election-won': { readonly token: number; readonly requestedNs: number };
+  'election-sure': { readonly token: number; readonly sureUntilNs: number };
+  'election-resigning': { readonly token: number };
+  'election-refused': { readonly token: number };
+  'election-seen': { readonly token: number; readonly value: string; readonly modRevision: number };
+}>();
 
 /**
  * The first client observes the election. The others campaign for leadership and, once elected, publish a
@@ -58,7 +52,7 @@ function* observe(client: WorkloadClient, parts: typeof electionParts): Script {
     const leader = yield* observer.next(500);
     if (leader === null) continue;
     const { token, value, modRevision } = leader;
-    seen.note(client, { token, value: text(value), modRevision });
+    log(client, 'election-seen', { token, value: text(value), modRevision });
   }
 }
 
@@ -71,10 +65,10 @@ function* candidate(client: WorkloadClient, parts: typeof electionParts): Script
     const session = opened.value;
     const requestedNs = yield* etcd.now();
     const value = `c${client.number}.${sequence}`;
-    proclaiming.note(client, { value });
+    log(client, 'election-saying', { value });
     const won = yield* parts.campaign(session, value);
     if (won.status === 'ok') {
-      elected.note(client, { token: won.value.token, requestedNs });
+      log(client, 'election-won', { token: won.value.token, requestedNs });
       yield* lead(client, session, won.value, sequence + 1);
     }
     yield* session.close(3000);
@@ -87,34 +81,34 @@ function* lead(client: WorkloadClient, session: Session, leadership: Ownership, 
   const election = new Election(session, electionName);
   const pauses = random.chance(1, 4);
   for (let sequence = first; sequence < first + random.between(1, 5); sequence++) {
-    sure.note(client, { token, sureUntilNs: yield* session.aliveUntilNs() });
+    log(client, 'election-sure', { token, sureUntilNs: yield* session.aliveUntilNs() });
     yield* client.sleep(random.below(300));
     if (pauses) {
       yield* session.abandon();
       yield* client.sleep(random.between(1000, 7000));
     }
     const value = `c${client.number}.${sequence}`;
-    proclaiming.note(client, { value });
+    log(client, 'election-saying', { value });
     const proclaimed = yield* election.proclaim(leadership, bytes(value));
-    if (proclaimed.status === 'lost') refused.note(client, { token });
+    if (proclaimed.status === 'lost') log(client, 'election-refused', { token });
     if (proclaimed.status !== 'ok') break;
   }
-  resigning.note(client, { token });
+  log(client, 'election-resigning', { token });
   yield* election.resign(leadership, 3000);
 }
 
 function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: number })[] {
-  const given = new Map(resigning.of(observed).map(({ ns, data }) => [data.token, ns]));
-  const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
-  return elected.of(observed).map((note) => {
-    const { token, requestedNs } = note.data;
+  const given = new Map(logged(observed, 'election-resigning').map(({ ns, data }) => [data.token, ns]));
+  const sures = new Map(logged(observed, 'election-sure').map(({ data }) => [data.token, data.sureUntilNs]));
+  return logged(observed, 'election-won').map((line) => {
+    const { token, requestedNs } = line.data;
     const releasedNs = given.get(token) ?? null;
     return {
       resource: 'the election',
-      owner: nameOf(note),
+      owner: nameOf(line),
       token,
       callNs: requestedNs,
-      returnNs: note.ns,
+      returnNs: line.ns,
       releasedNs,
       sureUntilNs: Math.min(sures.get(token) ?? 0, releasedNs ?? Infinity),
     };
@@ -122,18 +116,24 @@ function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: numb
 }
 
 function electionFacts(observed: WorkloadRecord): { readonly overlaps: number; readonly refused: number } {
-  return { overlaps: checkExclusion(holdsOf(observed), []).overlaps, refused: refused.of(observed).length };
+  return {
+    overlaps: checkExclusion(holdsOf(observed), []).overlaps,
+    refused: logged(observed, 'election-refused').length,
+  };
 }
 
 function checkElectionRecipe(observed: WorkloadRecord): PropertyReport[] {
   const holds = holdsOf(observed);
-  const sightings = seen.of(observed);
-  const proclamations = proclaiming.of(observed).map(({ data }) => ({ election: 'the election', ...data }));
+  const sightings = logged(observed, 'election-seen');
+  const proclamations = logged(observed, 'election-saying').map(({ data }) => ({
+    election: 'the election',
+    ...data,
+  }));
   const tokens = checkExclusion(holds, []).violations;
   const sole = checkSoleOwner(
     holds.map((hold) => ({ ...hold, fromNs: hold.returnNs ?? 0, untilNs: hold.sureUntilNs })),
   );
-  const views = sightings.map((note) => ({ election: 'the election', observer: nameOf(note), ...note.data }));
+  const views = sightings.map((line) => ({ election: 'the election', observer: nameOf(line), ...line.data }));
   return [
     checkOf(
       {

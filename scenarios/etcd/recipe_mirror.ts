@@ -7,10 +7,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { checkOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg, verbatim } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const source = bytes('source/');
 const copy = bytes('copy/');
@@ -28,14 +29,16 @@ const mirrorParts = {
   mirror: (ends: MirrorEnds): Pick<Mirror, 'next' | 'snapshots'> => new Mirror(ends),
 };
 
-const view = new Topic<{
-  readonly follower: 'source' | 'copy';
-  readonly revision: number;
-  readonly content: string;
-}>('mirror-view');
-const end = new Topic<{ readonly source: string; readonly copy: string }>('mirror-end');
-const resumed = new Topic<{ readonly why: 'crash' | 'lost' }>('mirror-resumed');
-const reloaded = new Topic<null>('mirror-read-again');
+const { log, logged } = typedLogs<{
+  'mirror-view': {
+    readonly follower: 'source' | 'copy';
+    readonly revision: number;
+    readonly content: string;
+  };
+  'mirror-end': { readonly source: string; readonly copy: string };
+  'mirror-resumed': { readonly why: 'crash' | 'lost' };
+  'mirror-read-again': undefined;
+}>();
 
 /**
  * The first client writes and compacts, and the second compares the copy with the source. The others copy,
@@ -82,7 +85,7 @@ function* copier(client: WorkloadClient, parts: typeof mirrorParts): Script {
       if (now > overNs + copyOnMs * nsPerMs) return;
       if (random.chance(1, 10)) yield* client.sleep(random.between(500, 3000));
       const copied = yield* mirror.next(1000);
-      if (mirror.snapshots > snapshots) reloaded.note(client, null);
+      if (mirror.snapshots > snapshots) log(client, 'mirror-read-again');
       snapshots = Math.max(snapshots, mirror.snapshots);
       if (copied.status !== 'lost') continue;
       why = 'lost';
@@ -90,7 +93,7 @@ function* copier(client: WorkloadClient, parts: typeof mirrorParts): Script {
     }
     // If another client has taken over the copying, back off for a while.
     if (why === 'lost') yield* client.sleep(random.below(2000));
-    resumed.note(client, { why });
+    log(client, 'mirror-resumed', { why });
   }
 }
 
@@ -120,17 +123,21 @@ function* comparer(client: WorkloadClient): Script {
     );
     const copyContent = contentOf(copied ?? [], copy.length);
     if (now > overNs + settleMs * nsPerMs) {
-      end.note(client, { source: contentOf(present ?? [], source.length), copy: copyContent });
+      log(client, 'mirror-end', { source: contentOf(present ?? [], source.length), copy: copyContent });
       return;
     }
     const at = position?.[0];
     if (at === undefined) continue;
     const revision = Number(text(at.value));
-    view.note(client, { follower: 'copy', revision, content: copyContent });
+    log(client, 'mirror-view', { follower: 'copy', revision, content: copyContent });
     const then = yield* etcd.range({ ...prefixRange(source), revision });
     // The read fails if that revision has been compacted. Skip this comparison then.
     if (then.status !== 'ok') continue;
-    view.note(client, { follower: 'source', revision, content: contentOf(then.response.kvs, source.length) });
+    log(client, 'mirror-view', {
+      follower: 'source',
+      revision,
+      content: contentOf(then.response.kvs, source.length),
+    });
   }
 }
 
@@ -142,15 +149,15 @@ function contentOf(
 }
 
 function mirrorFacts(observed: WorkloadRecord): { readonly lost: number; readonly reloads: number } {
-  const lost = resumed.of(observed).filter(({ data }) => data.why === 'lost').length;
-  return { lost, reloads: reloaded.of(observed).length };
+  const lost = logged(observed, 'mirror-resumed').filter(({ data }) => data.why === 'lost').length;
+  return { lost, reloads: logged(observed, 'mirror-read-again').length };
 }
 
 function checkMirrorRecipe(observed: WorkloadRecord): PropertyReport[] {
-  const notes = view.of(observed);
-  const views = notes.map(({ data }) => data);
+  const lines = logged(observed, 'mirror-view');
+  const views = lines.map(({ data }) => data);
   const compared = views.filter(({ follower }) => follower === 'source').length;
-  const ends = end.of(observed);
+  const ends = logged(observed, 'mirror-end');
   return [
     checkOf(
       {
@@ -163,7 +170,7 @@ function checkMirrorRecipe(observed: WorkloadRecord): PropertyReport[] {
         compared,
       }),
       checkFollowers(views, null),
-      (position) => notes[position]?.ns ?? 0,
+      (position) => lines[position]?.ns ?? 0,
     ),
     {
       id: 'mirror/convergence',

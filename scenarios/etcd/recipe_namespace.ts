@@ -8,10 +8,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 /**
  * The key prefixes of the two tenants. They are adjacent, so one tenant's key range ends exactly where the
@@ -24,10 +25,10 @@ const everything = { key: endOfKeys, range_end: endOfKeys } as const;
 /** Creates a tenant's client. Tests replace it with a broken version. */
 type MakeNamespace = (client: EtcdClient, prefix: ByteString) => EtcdClient;
 
-const foreign = new Topic<{ readonly tenant: string; readonly what: string }>('tenant-foreign');
-const totals = new Topic<{ readonly operations: number; readonly pairs: number; readonly removed: number }>(
-  'tenant-looked',
-);
+const { log, logged } = typedLogs<{
+  'tenant-foreign': { readonly tenant: string; readonly what: string };
+  'tenant-looked': { readonly operations: number; readonly pairs: number; readonly removed: number };
+}>();
 
 /**
  * Clients of two tenants use the same key names, and ranges that cover their whole namespace. Each value
@@ -118,23 +119,26 @@ class Tenant {
       this.counts.pairs++;
       this.checkKey(key, how);
       if (!text(value).startsWith(this.tenant)) {
-        foreign.note(this.client, { tenant: this.tenant, what: `${how}: ${text(key)} = ${text(value)}` });
+        log(this.client, 'tenant-foreign', {
+          tenant: this.tenant,
+          what: `${how}: ${text(key)} = ${text(value)}`,
+        });
       }
     }
   }
 
   private checkKey(key: ByteString, how: string): void {
     if (keyNames.includes(text(key))) return;
-    foreign.note(this.client, { tenant: this.tenant, what: `${how}: a key ${text(key)}` });
+    log(this.client, 'tenant-foreign', { tenant: this.tenant, what: `${how}: a key ${text(key)}` });
   }
 
   private report(): void {
-    totals.note(this.client, { ...this.counts });
+    log(this.client, 'tenant-looked', { ...this.counts });
   }
 }
 
 function namespaceFacts(observed: WorkloadRecord): { readonly pairs: number; readonly removed: number } {
-  const last = new Map(totals.of(observed).map(({ client, data }) => [client, data]));
+  const last = new Map(logged(observed, 'tenant-looked').map(({ client, data }) => [client, data]));
   const all = [...last.values()];
   return {
     pairs: all.reduce((sum, { pairs }) => sum + pairs, 0),
@@ -150,17 +154,17 @@ function checkNamespaceRecipe(observed: WorkloadRecord): PropertyReport[] {
       guarantee:
         'a namespaced client never sees a key outside its prefix, or the prefix itself (etcd: namespace)',
       detail: msg('namespace/checked', '{pairs} pairs read, {removed} removed', { pairs, removed }),
-      violations: foreign.of(observed).map((note) => ({
+      violations: logged(observed, 'tenant-foreign').map((line) => ({
         ...msg(
           'namespace/foreign-key',
           '{client} of tenant {tenant} saw data from outside its namespace: {access}',
           {
-            client: nameOf(note),
-            tenant: note.data.tenant,
-            access: note.data.what,
+            client: nameOf(line),
+            tenant: line.data.tenant,
+            access: line.data.what,
           },
         ),
-        atNs: note.ns,
+        atNs: line.ns,
       })),
     },
   ];

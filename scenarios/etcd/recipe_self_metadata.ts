@@ -8,10 +8,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, nameOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const prefix = bytes('metadata/');
 const addresses = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
@@ -25,9 +26,11 @@ const metadataParts = {
   serve: (etcd: EtcdClient): AnyMetadata => new SelfMetadata(etcd, prefix),
 };
 
-const served = new Topic<{ readonly revision: number; readonly content: string }>('metadata-view');
-const wrong = new Topic<{ readonly address: string; readonly owner: string }>('metadata-wrong');
-const reloaded = new Topic<null>('metadata-read-again');
+const { log, logged } = typedLogs<{
+  'metadata-view': { readonly revision: number; readonly content: string };
+  'metadata-wrong': { readonly address: string; readonly owner: string };
+  'metadata-read-again': undefined;
+}>();
 
 /**
  * A workload modelled on a metadata service, in which each machine's address maps to one node of a data tree.
@@ -75,10 +78,10 @@ function* server(client: WorkloadClient, parts: typeof metadataParts): Script {
     if (client.over && overNs === Infinity) overNs = now;
     if (now > overNs + settleMs * nsPerMs) return;
     if ((yield* metadata.next(500)) === null) continue;
-    if (metadata.snapshots > snapshots) reloaded.note(client, null);
+    if (metadata.snapshots > snapshots) log(client, 'metadata-read-again');
     snapshots = Math.max(snapshots, metadata.snapshots);
     const responses = addresses.map((address) => serveMetadata(client, metadata, address));
-    served.note(client, { revision: metadata.revision, content: responses.join('; ') });
+    log(client, 'metadata-view', { revision: metadata.revision, content: responses.join('; ') });
   }
 }
 
@@ -86,17 +89,18 @@ function serveMetadata(client: WorkloadClient, metadata: AnyMetadata, address: s
   const self = [...metadata.self(bytes(address))].map(([name, value]) => [text(name), text(value)] as const);
   const owner = self.find(([name]) => name === 'node/owner')?.[1];
   // The metadata is empty until the first update is published.
-  if (self.length > 0 && owner !== address) wrong.note(client, { address, owner: owner ?? 'no owner' });
+  if (self.length > 0 && owner !== address)
+    log(client, 'metadata-wrong', { address, owner: owner ?? 'no owner' });
   return self.map(([name, value]) => `${name}=${value}`).join(', ');
 }
 
 function metadataFacts(observed: WorkloadRecord): { readonly reloads: number } {
-  return { reloads: reloaded.of(observed).length };
+  return { reloads: logged(observed, 'metadata-read-again').length };
 }
 
 function checkMetadataRecipe(observed: WorkloadRecord): PropertyReport[] {
-  const notes = served.of(observed);
-  const views = notes.map((note) => ({ follower: nameOf(note), ...note.data }));
+  const lines = logged(observed, 'metadata-view');
+  const views = lines.map((line) => ({ follower: nameOf(line), ...line.data }));
   const final = views.reduce((a, b) => (b.revision > a.revision ? b : a), { revision: 0, content: '' });
   const followers = [...new Set(views.map(({ follower }) => follower))];
   const found = checkFollowers(views, observed.woundDown ? { content: final.content, followers } : null);
@@ -111,20 +115,20 @@ function checkMetadataRecipe(observed: WorkloadRecord): PropertyReport[] {
         reloads: metadataFacts(observed).reloads,
       }),
       found,
-      (position) => notes[position]?.ns ?? 0,
+      (position) => lines[position]?.ns ?? 0,
     ),
     {
       id: 'metadata/correct-owner',
       guarantee:
         'a response combines the mapping and the data from a single revision (etcd API: watch, atomic)',
       detail: msg('check/responses', '{count} responses', { count: views.length * addresses.length }),
-      violations: wrong.of(observed).map((note) => ({
+      violations: logged(observed, 'metadata-wrong').map((line) => ({
         ...msg('metadata/wrong-owner', '{client} served {address} the metadata of {owner}', {
-          client: nameOf(note),
-          address: note.data.address,
-          owner: note.data.owner,
+          client: nameOf(line),
+          address: line.data.address,
+          owner: line.data.owner,
         }),
-        atNs: note.ns,
+        atNs: line.ns,
       })),
     },
   ];

@@ -12,10 +12,11 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, recipeNemesis, Topic, faultsDescription } from '../workloads/recipes.ts';
+import { checkOf, recipeNemesis, faultsDescription } from '../workloads/recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { typedLogs } from '../workloads/client_logs.ts';
 
 const accounts = ['a', 'b', 'c', 'd', 'e'].map((name) => bytes(`accounts/${name}`));
 const startAmount = 100;
@@ -23,13 +24,15 @@ const timeoutMs = 4000;
 
 const serializable: readonly Isolation[] = ['serializable-snapshot', 'serializable', 'repeatable-reads'];
 
-const committed = new Topic<{
-  readonly revision: number;
-  readonly reads: readonly { readonly key: string; readonly modRevision: number }[];
-  readonly writes: readonly string[];
-  readonly conflicts: number;
-}>('bank-committed');
-const balance = new Topic<{ readonly revision: number; readonly amounts: readonly number[] }>('bank-balance');
+const { log, logged } = typedLogs<{
+  'bank-committed': {
+    readonly revision: number;
+    readonly reads: readonly { readonly key: string; readonly modRevision: number }[];
+    readonly writes: readonly string[];
+    readonly conflicts: number;
+  };
+  'bank-balance': { readonly revision: number; readonly amounts: readonly number[] };
+}>();
 
 /**
  * Each client transfers money between accounts and occasionally reads all of them. Tests can pass a weaker
@@ -49,7 +52,7 @@ function* bankClient(client: WorkloadClient, isolations: readonly Isolation[]): 
       const audit = yield* transact(etcd, isolation, readAll, timeoutMs);
       if (audit.status !== 'ok') continue;
       const { value: amounts, revision } = audit.value;
-      if (amounts.length === accounts.length) balance.note(client, { revision, amounts });
+      if (amounts.length === accounts.length) log(client, 'bank-balance', { revision, amounts });
     } else {
       const [from, to] = random.shuffle(accounts) as [ByteString, ByteString];
       const amount = random.between(1, 60);
@@ -64,7 +67,7 @@ function noteCommit(
   { revision, reads, writes, conflicts }: StmCommit<unknown>,
 ): void {
   const plain = reads.map(({ key, modRevision }) => ({ key: text(key), modRevision }));
-  committed.note(client, { revision, reads: plain, writes: writes.map(text), conflicts });
+  log(client, 'bank-committed', { revision, reads: plain, writes: writes.map(text), conflicts });
 }
 
 /** The first client to commit funds all accounts in one transaction. */
@@ -102,13 +105,13 @@ function* transfer(txn: StmTransaction, from: ByteString, to: ByteString, amount
 }
 
 function bankFacts(observed: WorkloadRecord): { readonly conflicts: number; readonly balances: number } {
-  const conflicts = committed.of(observed).reduce((sum, { data }) => sum + data.conflicts, 0);
-  return { conflicts, balances: balance.of(observed).length };
+  const conflicts = logged(observed, 'bank-committed').reduce((sum, { data }) => sum + data.conflicts, 0);
+  return { conflicts, balances: logged(observed, 'bank-balance').length };
 }
 
 function checkStmRecipe(observed: WorkloadRecord): PropertyReport[] {
-  const transactions = committed.of(observed);
-  const balances = balance.of(observed);
+  const transactions = logged(observed, 'bank-committed');
+  const balances = logged(observed, 'bank-balance');
   return [
     checkOf(
       {

@@ -4,6 +4,7 @@ import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traf
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { hasLogged } from '../workloads/client_logs.ts';
 
 const readers = 3;
 const notRead = 'a client stopped reading its stream for a while';
@@ -84,7 +85,7 @@ export const slowReaders: EtcdScenario = {
   },
   sometimes: {
     [notRead]: 'reported',
-    [negativeRevision]: atEnd(({ notes }) => notes.some(({ topic }) => topic === 'negative-revision')),
+    [negativeRevision]: atEnd(hasLogged('negative-revision')),
     'a member with active watchers installed a snapshot': atEnd(
       ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     ),

@@ -1,10 +1,11 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/workload/v2.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
-import { noted, type Weights } from '../workloads/traffic.ts';
+import { type Weights } from '../workloads/traffic.ts';
 import { type V2Choice, v2Traffic } from '../workloads/v2_traffic.ts';
 import { checkV2Watchers, v2Watcher, v2WatcherTopics } from '../workloads/v2_watches.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 
 const members = 3;
 const changed = 'a new leader was elected during v2 watches';
@@ -79,18 +80,16 @@ export const v2Watches: EtcdScenario = {
   check: (observed) => checkV2Watchers(observed),
   sometimes: {
     [changed]: 'reported',
-    'a watcher’s index had been cleared from the event history': atEnd(noted(v2WatcherTopics.cleared)),
-    'a stream was closed because too many events were queued': atEnd(noted(v2WatcherTopics.overflown)),
-    'a snapshot skipped changes that a watcher was waiting for': atEnd(noted(v2WatchTopics.skipped)),
+    'a watcher’s index had been cleared from the event history': atEnd(hasLogged(v2WatcherTopics.cleared)),
+    'a stream was closed because too many events were queued': atEnd(hasLogged(v2WatcherTopics.overflown)),
+    'a snapshot skipped changes that a watcher was waiting for': atEnd(hasLogged(v2WatchTopics.skipped)),
     'a watcher received an expire event': atEnd(receivedExpiry),
     'all watchers ran until they had received every event': atEnd(({ woundDown }) => woundDown),
   },
 };
 
-function receivedExpiry({ notes }: WorkloadRecord): boolean {
-  return notes.some(
-    ({ topic, data }) =>
-      topic === v2WatchTopics.received &&
-      (data as { readonly event: { readonly action: string } }).event.action === 'expire',
+function receivedExpiry(observed: WorkloadRecord): boolean {
+  return clientLogs<{ readonly event: { readonly action: string } }>(observed, v2WatchTopics.received).some(
+    ({ data }) => data.event.action === 'expire',
   );
 }

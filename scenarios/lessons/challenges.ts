@@ -85,15 +85,18 @@ const twoHolders: EtcdScenario = {
       if (session.status !== 'ok') continue;
       const owned = yield* new Mutex(session.value, bytes('lock')).lock(2 * workMs);
       if (owned.status === 'ok') {
-        client.note('starts working', { token: owned.value.token });
+        client.log('starts working', { token: owned.value.token });
         yield* client.sleep(workMs);
-        client.note('stops working', { token: owned.value.token });
+        client.log('stops working', { token: owned.value.token });
       }
       yield* session.value.close(3000);
     }
   },
   always: {
-    'one-worker': ({ notes }) => notes.slice(-2).filter(({ topic }) => topic === 'starts working').length < 2,
+    'one-worker': ({ logs }) =>
+      logs()
+        .slice(-2)
+        .filter(({ text }) => text.startsWith('starts working')).length < 2,
   },
 };
 

@@ -18,6 +18,7 @@ import { modelScenario, nodes } from './model_scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { Gossiper } from './swim.ts';
 import { type ViewRecord, observeViews } from './swim_scenarios.ts';
+import { clientLogs } from '../workloads/client_logs.ts';
 
 /** A table for `detcd compare`: the results of running the same experiment on several systems. */
 export interface Comparison {
@@ -87,10 +88,10 @@ function byGossip(machines: number, seed: string): Observation {
     machines: nodes((machine) => new Gossiper(machine), { count: machines }),
     workload: observeViews,
     nemesis: (nemesis) => injectOutages(nemesis, outages, machines, (machine) => nemesis.isolate(machine)),
-    check({ notes }) {
+    check(observed) {
       const before = new Map<number, readonly number[]>();
-      for (const { ns, data } of notes) {
-        const { member: by, view } = data as ViewRecord;
+      for (const { ns, data } of clientLogs<ViewRecord>(observed, 'seen')) {
+        const { member: by, view } = data;
         const dead = view?.dead ?? [];
         const fresh = dead.filter((each) => before.get(by)?.includes(each) !== true);
         detections.push(...fresh.map((about) => ({ by, about, atMs: ns / 1e6 })));
@@ -119,7 +120,7 @@ function* leaseHolder(client: WorkloadClient, ttlSeconds: number): Script {
       if (type === 'PUT') continue;
       const about = Number(text(kv.key).slice(prefix.length));
       if (about === number) isThere = false;
-      client.note('gone', about);
+      client.log('gone', { about });
     }
   }
 }
@@ -146,9 +147,13 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
       workload: (client) => leaseHolder(client, ttlSeconds),
       nemesis: (nemesis) =>
         injectOutages(nemesis, outages, machines, (machine) => nemesis.partitionClient(machine)),
-      check({ notes }) {
+      check(observed) {
         detections.push(
-          ...notes.map(({ client, ns, data }) => ({ by: client, about: data as number, atMs: ns / 1e6 })),
+          ...clientLogs<{ readonly about: number }>(observed, 'gone').map(({ client, ns, data }) => ({
+            by: client,
+            about: data.about,
+            atMs: ns / 1e6,
+          })),
         );
         return [];
       },

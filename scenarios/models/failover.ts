@@ -27,6 +27,7 @@ import { findPrimary, fastFailover } from './redis_scenarios.ts';
 import { Connection } from './zookeeper_scenarios.ts';
 import { Server } from './zookeeper.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import { clientLogs } from '../workloads/client_logs.ts';
 
 /** A common client interface to all the systems. */
 interface Store {
@@ -40,7 +41,7 @@ interface AnyClient {
   readonly number: number;
   readonly over: boolean;
   sleep(ms: number): Script;
-  note(topic: string, data: unknown): void;
+  log(topic: string, fields?: object): void;
 }
 
 function* partitionThenCrash(nemesis: Nemesis): Script {
@@ -94,7 +95,7 @@ class Tally {
     for (let i = 1; !client.over; i++) {
       const key = `c${client.number}-${i}`;
       if (yield* store.write(key)) {
-        client.note('acknowledged', key);
+        client.log('acknowledged', { key });
         own.push(key);
         this.newest.delete(client.number);
         this.newest.set(client.number, key);
@@ -115,9 +116,9 @@ class Tally {
   }
 }
 
-function longestWaitMs({ notes }: WorkloadRecord): number {
+function longestWaitMs(observed: WorkloadRecord): number {
   const last = new Map<number, number>();
-  const waitsMs = notes.map(({ client, ns }) => {
+  const waitsMs = clientLogs(observed, 'acknowledged').map(({ client, ns }) => {
     const beforeNs = last.get(client) ?? ns;
     last.set(client, ns);
     return (ns - beforeNs) / 1e6;
@@ -281,11 +282,11 @@ const onePartition = {
 
 function* writeOrRead(client: AnyClient, store: Store): Script {
   yield* client.sleep(client.number === 1 ? readyMs : 25_000);
-  if (client.number !== 1) return client.note('found', yield* store.read('x'));
+  if (client.number !== 1) return client.log('found', { result: yield* store.read('x') });
   yield* store.write('a');
   yield* client.sleep(1200);
-  client.note('writes', 'x');
-  client.note('stored', yield* store.write('x'));
+  client.log('writes', { key: 'x' });
+  client.log('stored', { result: yield* store.write('x') });
 }
 
 const staleRead: ModelScenario = {
@@ -307,13 +308,12 @@ const staleRead: ModelScenario = {
     yield* connection.read('/x');
     yield* client.sleep(client.number === 1 ? 1000 : 1100);
     if (client.number === 1)
-      return client.note(
-        'stored',
-        (yield* connection.request({ op: 'create', path: '/x', data: '1' })) !== null,
-      );
-    client.note('found', Boolean(yield* connection.read('/x')));
+      return client.log('stored', {
+        result: (yield* connection.request({ op: 'create', path: '/x', data: '1' })) !== null,
+      });
+    client.log('found', { result: Boolean(yield* connection.read('/x')) });
     yield* connection.request({ op: 'sync' });
-    client.note('found', Boolean(yield* connection.read('/x')));
+    client.log('found', { result: Boolean(yield* connection.read('/x')) });
   },
 };
 
@@ -362,10 +362,7 @@ const lostClient: EtcdScenario = {
     });
     if (client.number === 1 || done.status !== 'ok') return;
     const found = done.response.responses.flatMap((each) => (each.kind === 'range' ? each.range.kvs : []));
-    client.note(
-      'found',
-      found.map(({ value }) => Number(text(value))),
-    );
+    client.log('found', { balances: found.map(({ value }) => Number(text(value))) });
   },
 };
 

@@ -22,7 +22,7 @@ import type { Comparison } from './detection.ts';
 import { type Batch, type PlacementCommand, type Replica, type RangeReport, Store } from './multiraft.ts';
 import { type Isolation, Router, Transaction } from './percolator.ts';
 import { atEnd } from '../workloads/goals.ts';
-import { noted } from '../workloads/traffic.ts';
+import { clientLogs, hasLogged } from '../workloads/client_logs.ts';
 
 // --- the placement driver
 
@@ -46,7 +46,7 @@ function* placeRanges(client: Client, keysMax: number, movesRandomly: boolean): 
         ? { op: 'split', key: range.middle }
         : moveOf(client, range, held, movesRandomly);
       const outcome = order === null ? null : yield* client.request(range.leader, order, options);
-      if (outcome?.status === 'ok' && outcome.response === 'moved') client.note('moved', order);
+      if (outcome?.status === 'ok' && outcome.response === 'moved') client.log('moved', order ?? undefined);
     }
   }
 }
@@ -185,8 +185,8 @@ function transactionScenario(
     agreement: checkRanges,
     check: (observed) => [...checkHistory(observed), checkTransactionsFinish(observed)],
     sometimes: {
-      'a replica moved to another store': atEnd(noted('moved')),
-      'a client timed out waiting for a lock': atEnd(noted('gave-up-on')),
+      'a replica moved to another store': atEnd(hasLogged('moved')),
+      'a client timed out waiting for a lock': atEnd(hasLogged('gave-up-on')),
     },
   });
 }
@@ -203,11 +203,7 @@ function* bank(client: Client, router: Router): Script {
   const balances: number[] = [];
   for (const key of accounts)
     balances.push(((yield* transaction.get(key)) as number | undefined) ?? firstBalance);
-  if (isAudit)
-    return client.note(
-      'total',
-      balances.reduce((sum, each) => sum + each),
-    );
+  if (isAudit) return client.log('total', { total: balances.reduce((sum, each) => sum + each) });
   const amount = client.random.between(1, 20);
   accounts.forEach((key, at) =>
     transaction.set(key, (balances[at] as number) + (at === 0 ? -amount : amount)),
@@ -215,16 +211,16 @@ function* bank(client: Client, router: Router): Script {
   yield* transaction.commit('snapshot');
 }
 
-function checkBank({ notes }: WorkloadRecord): readonly PropertyReport[] {
+function checkBank(observed: WorkloadRecord): readonly PropertyReport[] {
   const total = keys.length * firstBalance;
-  const audits = notes.filter(({ topic }) => topic === 'total');
+  const audits = clientLogs<{ readonly total: number }>(observed, 'total');
   const violations = audits
-    .filter(({ data }) => data !== total)
+    .filter(({ data }) => data.total !== total)
     .slice(0, 1)
     .map(({ client, data, ns }) => ({
       ...msg('multiraft/wrong-total', '{client} read a total balance of {found} instead of {total}', {
         client: `c${client}`,
-        found: String(data),
+        found: String(data.total),
         total,
       }),
       atNs: ns,
@@ -249,7 +245,7 @@ function checkBank({ notes }: WorkloadRecord): readonly PropertyReport[] {
  */
 function lists(isolation: Isolation) {
   return function* (client: Client, router: Router): Script {
-    client.note('begin', null);
+    client.log('begin');
     const transaction = yield* Transaction.begin(client, router);
     const steps: TransactionStep[] = [];
     for (const key of client.random.shuffle(keys).slice(0, 3)) {
@@ -259,29 +255,31 @@ function lists(isolation: Isolation) {
       transaction.set(key, [...value, transaction.startTs]);
       steps.push({ kind: 'append', key, value: transaction.startTs });
     }
-    client.note('commit', steps);
-    client.note('committed', yield* transaction.commit(isolation));
+    client.log('commit', { steps });
+    client.log('committed', { result: yield* transaction.commit(isolation) });
   };
 }
 
 /**
- * Rebuilds the transaction history from the clients' notes. A transaction whose client crashed during the
+ * Rebuilds the transaction history from the clients' logs. A transaction whose client crashed during the
  * commit has an unknown outcome.
  */
-function transactionsIn({ notes }: WorkloadRecord): Recorded[] {
+function transactionsIn(observed: WorkloadRecord): Recorded[] {
   const found = new Map<number, Recorded>();
   const begun = new Map<number, number>();
-  notes.forEach(({ client, topic, data, ns }, at) => {
+  const lines = clientLogs<{ readonly steps: TransactionStep[]; readonly result: boolean }>(observed);
+  lines.forEach(({ client, topic, data, ns }, at) => {
     if (topic === 'begin') begun.set(client, at);
     const id = begun.get(client) ?? 0;
     const open = found.get(id);
     if (topic === 'commit') {
-      const call = { id, process: id, client: `c${client}`, callNs: notes[id]?.ns ?? 0, callSequence: id };
-      const input = { kind: 'txn', steps: data as TransactionStep[] } as const;
+      const call = { id, process: id, client: `c${client}`, callNs: lines[id]?.ns ?? 0, callSequence: id };
+      const input = { kind: 'txn', steps: data.steps } as const;
       found.set(id, { ...call, input, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
     } else if (topic === 'committed' && open !== undefined) {
-      const outcome =
-        data === true ? ({ status: 'ok', output: open.input.steps } as const) : ({ status: 'fail' } as const);
+      const outcome = data.result
+        ? ({ status: 'ok', output: open.input.steps } as const)
+        : ({ status: 'fail' } as const);
       found.set(id, { ...open, returnNs: ns, returnSequence: at, outcome });
     }
   });
@@ -393,7 +391,7 @@ function writesPerSecond(seed: string, stores: number, keysMax: number, inTransa
         if (transaction === null) yield* router.request({ op: 'put', key, value: 1 });
         else transaction.set(key, 1);
       }
-      if (transaction === null || (yield* transaction.commit('snapshot'))) client.note('wrote', null);
+      if (transaction === null || (yield* transaction.commit('snapshot'))) client.log('wrote');
     }
   }
   const scenario = modelScenario({
@@ -403,9 +401,9 @@ function writesPerSecond(seed: string, stores: number, keysMax: number, inTransa
     machines: nodes((machine) => new Store(machine, entryMs), { count: stores }),
     workload: (client) => (client.number === 1 ? placeRanges(client, keysMax, false) : write(client)),
     *nemesis() {},
-    check({ notes, healedNs }) {
-      count = notes.filter(
-        ({ topic, ns }) => topic === 'wrote' && ns > placedMs * nsPerMs && ns <= healedNs,
+    check(observed) {
+      count = clientLogs(observed, 'wrote').filter(
+        ({ ns }) => ns > placedMs * nsPerMs && ns <= observed.healedNs,
       ).length;
       return [];
     },

@@ -274,7 +274,7 @@ export class Transaction {
       if (ts !== undefined) return ts;
       yield* client.sleep(pauseMs);
     }
-    client.note('gave-up-on', startTs);
+    client.log('gave-up-on', { startTs });
     return (yield* router.request({ op: 'end', key, startTs, commitTs: rolledBack })).ts ?? rolledBack;
   }
 }

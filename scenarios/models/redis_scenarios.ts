@@ -24,6 +24,7 @@ import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Command, RedisSettings } from './redis.ts';
 import { redis, type RedisProgram } from './redis_sentinel.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs } from '../workloads/client_logs.ts';
 
 /** Short timeouts, so that a failover fits in a 20 s run. The defaults would take minutes. */
 export const fastFailover: Partial<RedisSettings> = { downAfterMs: 3000, failoverTimeoutMs: 3000 };
@@ -69,7 +70,7 @@ function writing({ wait = 0, shares = false }: WriterOptions = {}): (client: Cli
       let isStored = (yield* sendCommand(client, primary, ['set', `${prefix}${i}`, 'x'])) === 'OK';
       if (isStored && wait > 0)
         isStored = Number(yield* sendCommand(client, primary, ['wait', wait, 200])) >= wait;
-      if (isStored) client.note('acknowledged', [i, primary]);
+      if (isStored) client.log('acknowledged', { number: i, by: primary });
       else primary = yield* findPrimary(client);
       if (shares) yield* share(client, primary, i);
       yield* client.sleep(client.random.between(20, 80));
@@ -78,10 +79,7 @@ function writing({ wait = 0, shares = false }: WriterOptions = {}): (client: Cli
     for (;;) {
       const keys = yield* sendCommand(client, yield* findPrimary(client), ['keys', prefix]);
       if (Array.isArray(keys)) {
-        client.note(
-          'found',
-          keys.map((key) => Number(String(key).slice(prefix.length))),
-        );
+        client.log('found', { numbers: keys.map((key) => Number(String(key).slice(prefix.length))) });
         return;
       }
       yield* client.sleep(100);
@@ -117,21 +115,19 @@ interface Write {
 }
 
 /** Returns all acknowledged writes, and those that were lost. */
-export function lostWrites({ notes }: WorkloadRecord): {
+export function lostWrites(observed: WorkloadRecord): {
   readonly writes: readonly Write[];
   readonly lost: readonly Write[];
 } {
   const found = new Map(
-    notes.flatMap(({ topic, client, data }) =>
-      topic === 'found' ? [[client, new Set(data as readonly number[])] as const] : [],
-    ),
+    clientLogs<{ readonly numbers: readonly number[] }>(observed, 'found').map(({ client, data }) => [
+      client,
+      new Set(data.numbers),
+    ]),
   );
-  const writes = notes
-    .filter(({ topic }) => topic === 'acknowledged')
-    .map(({ client, data, ns }) => {
-      const [number = 0, by = 0] = data as readonly number[];
-      return { client, number, by, ms: ns / 1e6 };
-    });
+  const writes = clientLogs<Pick<Write, 'number' | 'by'>>(observed, 'acknowledged').map(
+    ({ client, data, ns }) => ({ client, ...data, ms: ns / 1e6 }),
+  );
   return { writes, lost: writes.filter(({ client, number }) => found.get(client)?.has(number) === false) };
 }
 

@@ -15,6 +15,7 @@ import { modelScenario, nodes, type ModelScenario } from './model_scenario.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { Gossiper, suspicionMs, type MembershipView } from './swim.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs, type RunLogs } from '../workloads/client_logs.ts';
 
 /**
  * A machine's membership view, valid until the next record for that machine. `view` is null if the machine is
@@ -32,6 +33,8 @@ const pollTimeoutMs = 100;
 /** Once faults stop, all views must converge within this time, which allows a few full state exchanges. */
 const agreeMsMax = 180_000;
 
+const viewsOf = (observed: RunLogs) => clientLogs<ViewRecord>(observed, 'seen');
+
 export function* observeViews(client: Client): Script {
   const seen = new Map<number, string>();
   for (;;) {
@@ -45,7 +48,7 @@ export function* observeViews(client: Client): Script {
       const view = outcome.status === 'ok' ? (outcome.response as MembershipView) : null;
       agree &&= view?.alive.length === client.members.length;
       const text = JSON.stringify(view);
-      if (seen.get(member) !== text) client.note('seen', { member, view } satisfies ViewRecord);
+      if (seen.get(member) !== text) client.log('seen', { member, view } satisfies ViewRecord);
       seen.set(member, text);
     }
     if (client.over && agree) return;
@@ -71,10 +74,8 @@ export interface DetectionStats {
   readonly suspicions: number;
 }
 
-export function computeDetectionStats({
-  notes,
-  healedNs,
-}: Pick<WorkloadRecord, 'notes' | 'healedNs'>): DetectionStats {
+export function computeDetectionStats(observed: Pick<WorkloadRecord, 'logs' | 'healedNs'>): DetectionStats {
+  const { healedNs } = observed;
   const absences: Absence[] = [];
   const gone = new Map<number, Absence>();
   const views = new Map<number, MembershipView>();
@@ -91,8 +92,8 @@ export function computeDetectionStats({
       else absence.learned.set(member, atMs - absence.fromMs);
     }
   };
-  for (const { ns, data } of notes.filter((note) => note.ns <= healedNs)) {
-    const { member, view } = data as ViewRecord;
+  for (const { ns, data } of viewsOf(observed).filter((each) => each.ns <= healedNs)) {
+    const { member, view } = data;
     const atMs = ns / 1e6;
     const absence = gone.get(member);
     if (absence !== undefined) absence.toMs = atMs;
@@ -129,7 +130,7 @@ const check = (
 
 function checkCompleteness(observed: WorkloadRecord): PropertyReport {
   const { absences } = computeDetectionStats(observed);
-  const members = [...new Set(observed.notes.map(({ data }) => (data as ViewRecord).member))];
+  const members = [...new Set(viewsOf(observed).map(({ data }) => data.member))];
   const boundMs = learnMsMax(members.length);
   const long = absences.filter(({ fromMs, toMs }) => toMs - fromMs > boundMs);
   const late = long.flatMap(({ member, fromMs, toMs, learned }) => {
@@ -187,8 +188,9 @@ function reportFalsePositives(observed: WorkloadRecord): PropertyReport {
   };
 }
 
-function checkConvergence({ woundDown, notes, healedNs }: WorkloadRecord): PropertyReport {
-  const last = new Map(notes.map(({ data }) => [(data as ViewRecord).member, (data as ViewRecord).view]));
+function checkConvergence(observed: WorkloadRecord): PropertyReport {
+  const { woundDown, healedNs } = observed;
+  const last = new Map(viewsOf(observed).map(({ data }) => [data.member, data.view]));
   const differing = [...last].filter(([, view]) => view?.alive.length !== last.size);
   const descriptions = differing.map(([member, view]) =>
     msg('swim/view', '{member} considers {alive} alive', {

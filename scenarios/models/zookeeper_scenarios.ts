@@ -29,6 +29,7 @@ import {
   type NodeData,
 } from './zookeeper.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { clientLogs } from '../workloads/client_logs.ts';
 
 const paths = ['/a', '/b', '/c'];
 const sessionMs = 3000;
@@ -82,7 +83,7 @@ export class Connection {
     const before = this.known.get(path) ?? 0;
     if (node !== null) {
       if (node.changed < before)
-        this.client.note('back', {
+        this.client.log('back', {
           client: `c${this.client.number}`,
           path,
           zxid: formatZxid(node.changed),
@@ -153,8 +154,8 @@ function* changeAndRead(client: Client): Script {
   }
 }
 
-function checkMonotonicReads({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const back = notes.filter(({ topic }) => topic === 'back');
+function checkMonotonicReads(observed: WorkloadRecord): readonly PropertyReport[] {
+  const back = clientLogs(observed, 'back');
   return [
     {
       id: 'zookeeper/monotonic-reads',
@@ -181,7 +182,7 @@ const zookeeper = {
 
 // --- reads
 
-interface ReadNote {
+interface ReadFields {
   readonly path: string;
   readonly zxid: number;
   /** The epoch of the server that responded. */
@@ -203,13 +204,12 @@ function readers(isSynced: boolean) {
       if (client.random.chance(1, 3)) {
         const reply = yield* connection.request({ op: 'set', path, data: `${client.number}-${i}` });
         if (reply?.error === 'no node') yield* connection.request({ op: 'create', path });
-        else if (reply !== null) client.note('wrote', { path, zxid: reply.zxid });
+        else if (reply !== null) client.log('wrote', { path, zxid: reply.zxid });
       } else {
-        client.note('read-started', { path });
+        client.log('read-started', { path });
         const isReady = !isSynced || (yield* connection.request({ op: 'sync' })) !== null;
         const node = isReady ? yield* connection.read(path) : null;
-        if (node)
-          client.note('read', { path, zxid: node.changed, epoch: epochOf(connection.seen), isSynced });
+        if (node) client.log('read', { path, zxid: node.changed, epoch: epochOf(connection.seen), isSynced });
       }
       yield* client.sleep(client.random.between(1, 20));
     }
@@ -219,14 +219,14 @@ function readers(isSynced: boolean) {
 /**
  * Reports stale reads. A read is stale if it misses a write that was acknowledged before the read started.
  */
-function staleReads({ notes }: WorkloadRecord): readonly PropertyReport[] {
+function staleReads(observed: WorkloadRecord): readonly PropertyReport[] {
   const newest = new Map<string, Written>();
   const started = new Map<number, { readonly before: Written | undefined; readonly ns: number }>();
   const stale: StructuredMessage[] = [];
   const wrong: PropertyReport['violations'][number][] = [];
   let reads = 0;
-  for (const { topic, client, ns, data } of notes) {
-    const { path, zxid, epoch, isSynced } = data as ReadNote;
+  for (const { topic, client, ns, data } of clientLogs<ReadFields>(observed)) {
+    const { path, zxid, epoch, isSynced } = data;
     if (topic === 'wrote' && zxid > (newest.get(path)?.zxid ?? 0)) newest.set(path, { zxid, client, ns });
     if (topic === 'read-started') started.set(client, { before: newest.get(path), ns });
     if (topic !== 'read') continue;
@@ -308,14 +308,14 @@ function* watchOrWrite(client: Client): Script {
     }
     const node = yield* connection.read(path, true);
     if (!node) continue;
-    if (last >= 0) client.note('notified', { last, version: node.version });
+    if (last >= 0) client.log('notified', { last, version: node.version });
     last = node.version;
     yield* connection.event();
   }
 }
 
-function missedChanges({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const events = notes.filter(({ topic }) => topic === 'notified');
+function missedChanges(observed: WorkloadRecord): readonly PropertyReport[] {
+  const events = clientLogs(observed, 'notified');
   const missed = events.flatMap(({ client, ns, data }) => {
     const { last, version } = data as { readonly last: number; readonly version: number };
     if (version <= last + 1) return [];
@@ -352,7 +352,7 @@ function missedChanges({ notes }: WorkloadRecord): readonly PropertyReport[] {
 function locking(isNaive: boolean) {
   return function* (client: Client): Script {
     const connection = new Connection(client);
-    client.note('starts', null);
+    client.log('starts');
     for (;;) {
       yield* connection.open();
       yield* connection.request({ op: 'create', path: '/lock' });
@@ -378,7 +378,7 @@ function* holdOnce(client: Client, connection: Connection, isNaive: boolean): Sc
     const queue = reply?.value as readonly string[] | null | undefined;
     const place = queue?.indexOf(own) ?? -1;
     if (place < 0) return false;
-    if (place < before && before < Infinity) client.note('woke', own);
+    if (place < before && before < Infinity) client.log('woke', { path: own });
     if (place === 0) break;
     before = place;
     // `next` is null if the predecessor's node was just deleted. There is then no event to wait for.
@@ -386,17 +386,19 @@ function* holdOnce(client: Client, connection: Connection, isNaive: boolean): Sc
     if (next === undefined && !isNaive) return false;
     if (next !== null) yield* connection.event();
   }
-  client.note('holds', own);
+  client.log('holds', { path: own });
   yield* client.sleep(client.random.between(5, 30));
-  client.note('releases', own);
+  client.log('releases', { path: own });
   return (yield* connection.request({ op: 'delete', path: own })) !== null;
 }
 
-function locks({ notes, healedNs }: WorkloadRecord): readonly PropertyReport[] {
+function locks(observed: WorkloadRecord): readonly PropertyReport[] {
+  const { healedNs } = observed;
+  const lines = clientLogs(observed);
   const overlaps: PropertyReport['violations'][number][] = [];
   const holders = new Set<number>();
   let lastNs = 0;
-  for (const { topic, client, ns } of notes) {
+  for (const { topic, client, ns } of lines) {
     if (topic === 'releases' || topic === 'starts') holders.delete(client);
     if (topic !== 'holds') continue;
     lastNs = ns;
@@ -415,7 +417,7 @@ function locks({ notes, healedNs }: WorkloadRecord): readonly PropertyReport[] {
     ...msg('zookeeper/lock-stuck', 'no client acquired the lock in the last {idleNs}', { idleNs }),
     atNs: healedNs,
   };
-  const count = (wanted: string): number => notes.filter(({ topic }) => topic === wanted).length;
+  const count = (wanted: string): number => clientLogs(observed, wanted).length;
   const [releases, woken] = [count('releases'), count('woke')];
   const each = (woken / Math.max(1, releases)).toFixed(1);
   const herd = msg(

@@ -22,6 +22,7 @@ import { authKinds } from './any_calls.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
+import { clientLogs } from './client_logs.ts';
 
 /**
  * The keys whose permissions root grants and revokes, and whose accesses are checked. They sort before all
@@ -151,7 +152,7 @@ function* runRoot(client: WorkloadClient, quietMs: number): Script {
   const name = bytes('root');
   yield* setUpAuth(client, name, users);
   while ((yield* etcd.authenticate(name, userPassword)).status !== 'ok') yield* client.sleep(100);
-  client.note('ruled', {});
+  client.log('ruled', {});
   while (!client.over) {
     yield* client.sleep(random.between(50, 400));
     if (random.chance(1, 2)) yield* randomAuthChanges(client, random.pick(users));
@@ -162,12 +163,12 @@ function* runRoot(client: WorkloadClient, quietMs: number): Script {
   if (quietMs > 0) yield* client.sleep(quietMs);
   // Disable auth, because the recovery phase sends unauthenticated requests.
   const callNs = yield* etcd.now();
-  client.note('auth-disabling', {});
+  client.log('auth-disabling', {});
   yield* callUntilDone(client, { kind: 'auth_disable', auth_disable: {} });
   const returnNs = yield* etcd.now();
   for (const number of users) {
     for (const key of guardedKeys)
-      noteChange(client, { user: userOf(number), key, allowed: true, callNs, returnNs });
+      logChange(client, { user: userOf(number), key, allowed: true, callNs, returnNs });
   }
 }
 
@@ -227,12 +228,12 @@ function* change(client: WorkloadClient, user: number, key: string, allowed: boo
       : { kind: 'role_revoke_permission', role_revoke_permission: { role, key: of } },
   );
   const made = { user: userOf(user), key, allowed, callNs };
-  noteChange(client, { ...made, returnNs: yield* etcd.now() });
-  if (mayBePending) noteChange(client, { ...made, returnNs: null });
+  logChange(client, { ...made, returnNs: yield* etcd.now() });
+  if (mayBePending) logChange(client, { ...made, returnNs: null });
 }
 
-function noteChange(client: WorkloadClient, made: Omit<PermissionChange, 'access'>): void {
-  for (const access of ['read', 'write'] as const) client.note('change', { ...made, access });
+function logChange(client: WorkloadClient, made: Omit<PermissionChange, 'access'>): void {
+  for (const access of ['read', 'write'] as const) client.log('change', { ...made, access });
 }
 
 function* runUser(client: WorkloadClient, trespass: boolean): Script {
@@ -247,7 +248,7 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
     if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
     if (random.chance(1, 8)) {
       const request = random.pick(rootOnlyRequests);
-      if ((yield* etcd.call(request)).status === 'ok') client.note('overreach', { user, kind: request.kind });
+      if ((yield* etcd.call(request)).status === 'ok') client.log('overreach', { user, kind: request.kind });
     }
     if (trespass && random.chance(1, 2)) {
       yield* tryOtherWays(client, user, guardedKeys);
@@ -263,20 +264,18 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
     const denied = outcome.status === 'fail' && outcome.message === 'etcdserver: permission denied';
     if (outcome.status !== 'ok' && !denied) continue;
     const attempt: Attempt = { user, key, access, succeeded: !denied, callNs, returnNs: yield* etcd.now() };
-    client.note('attempt', attempt);
+    client.log('attempt', attempt);
   }
   yield* etcd.signOut();
 }
 
-export function checkAuthAttempts({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const about = (topic: string): readonly { readonly data: unknown; readonly ns: number }[] =>
-    notes.filter((note) => note.topic === topic);
-  const changes = about('change').map(({ data }) => data as PermissionChange);
-  const made = about('attempt');
-  const attempts = made.map(({ data }) => data as Attempt);
+export function checkAuthAttempts(observed: WorkloadRecord): readonly PropertyReport[] {
+  const changes = clientLogs<PermissionChange>(observed, 'change').map(({ data }) => data);
+  const made = clientLogs<Attempt>(observed, 'attempt');
+  const attempts = made.map(({ data }) => data);
   const found = checkAuthWindows(changes, attempts);
-  const endNs = about('auth-disabling')[0]?.ns ?? Infinity;
-  const overreaches = about('overreach')
+  const endNs = clientLogs(observed, 'auth-disabling')[0]?.ns ?? Infinity;
+  const overreaches = clientLogs(observed, 'overreach')
     .filter(({ ns }) => ns < endNs)
     .map(({ data, ns: atNs }) => {
       const { user, kind } = data as { readonly user: string; readonly kind: string };
@@ -321,7 +320,7 @@ function* tryOtherWays(client: WorkloadClient, user: string, keys: readonly stri
 
 function noteAttempt({ client, user }: Trespasser, access: Attempt['access'], key: string, span: Span): void {
   const attempt: Attempt = { user, key, access, succeeded: true, ...span };
-  client.note('attempt', attempt);
+  client.log('attempt', attempt);
 }
 
 type Span = Pick<Attempt, 'callNs' | 'returnNs'>;
@@ -344,7 +343,7 @@ function* watchOpenRange({ client, user, keys }: Trespasser): Script {
   const watch = yield* client.etcd.watch({ key: bytes(keys[0] ?? ''), range_end: endOfKeys });
   const response = yield* watch.next(client.random.between(50, 300));
   yield* watch.cancel();
-  if (response?.kind === 'events') client.note('overreach', { user, kind: 'watch' });
+  if (response?.kind === 'events') client.log('overreach', { user, kind: 'watch' });
 }
 
 /** Reads a key's previous value through a put in a txn. */

@@ -8,6 +8,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { clientLogs } from './client_logs.ts';
 
 /**
  * The minimum interval between a scenario's leadership transfers. Triggered faults may cause additional
@@ -129,12 +130,12 @@ function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term 
     const got = yield* etcd.get(bytes(key));
     const livedMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
     if (got.status === 'ok' && got.response.count === 0) {
-      client.note('ended', { key, livedMs });
+      client.log('ended', { key, livedMs });
       return;
     }
     // Only a successful read proves that the key exists, and only as of the time that the read was sent.
     if (got.status === 'ok' && hasOutlived(ttlSeconds, sentMs, got.response.header.raft_term - term)) {
-      client.note('outlived', { key, ttlSeconds, livedMs: sentMs });
+      client.log('outlived', { key, ttlSeconds, livedMs: sentMs });
       return;
     }
     yield* client.sleep(300);
@@ -146,15 +147,15 @@ export function* expireOneLease(client: WorkloadClient, name: string, ttlSeconds
   if (held !== null) yield* waitForEnd(client, held);
 }
 
-export function checkLeaseLifetimes({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const outlived = notes.filter(({ topic }) => topic === 'outlived');
+export function checkLeaseLifetimes(observed: WorkloadRecord): readonly PropertyReport[] {
+  const outlived = clientLogs(observed, 'outlived');
   return [
     {
       id: 'lease/holder-sees-expiry',
       guarantee:
         'With checkpoints, a lease that is not renewed expires despite leader changes. Each change adds at most one checkpoint interval and one election (etcd, lease checkpoints).',
       detail: msg('workload/leases-ended', '{count} leases expired', {
-        count: notes.filter(({ topic }) => topic === 'ended').length,
+        count: clientLogs(observed, 'ended').length,
       }),
       violations: outlived.map(({ client, data, ns }) => ({
         ...msg('workload/lease-outlived', 'c{client}: a lease outlived its deadline: {data}', {

@@ -10,6 +10,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { clientLogs } from './client_logs.ts';
 
 interface HeldLease {
   readonly key: string;
@@ -86,7 +87,7 @@ function* keep(
     // The key is missing. Report that only if the lease cannot have expired yet and the response is at least
     // as new as the put, because a serializable read may come from a member that has not applied the put.
     if ((yield* etcd.now()) < before.untilNs - soonerNs && got.response.header.revision >= revision)
-      client.note('vanished', { key, lease: String(lease) });
+      client.log('vanished', { key, lease: String(lease) });
     break;
   }
   yield* keeper.stop();
@@ -105,29 +106,27 @@ function* awaitExpiry(client: WorkloadClient, { key, lease, ttl }: HeldLease): S
     const waitedNs = quietSinceNs < 0 ? 0 : (yield* etcd.now()) - quietSinceNs;
     const got = yield* etcd.get(bytes(key));
     if (got.status === 'ok' && got.response.count === 0) {
-      client.note('gone', { key });
+      client.log('gone', { key });
       return;
     }
     // Only a successful read proves that the key exists, and only as of the time that the read was sent.
     if (got.status === 'ok' && waitedNs > (ttl * 1000 + graceMs) * 1_000_000) {
-      client.note('immortal', { key, lease: String(lease) });
+      client.log('immortal', { key, lease: String(lease) });
       return;
     }
   }
 }
 
-export function checkLeaseHolders({ notes }: WorkloadRecord): readonly PropertyReport[] {
+export function checkLeaseHolders(observed: WorkloadRecord): readonly PropertyReport[] {
   const about = (topic: string): PropertyReport['violations'] =>
-    notes
-      .filter((note) => note.topic === topic)
-      .map(({ client, data, ns }) => ({
-        ...msg('workload/wrong-lease-lifetime', 'c{client}: {topic}: {data}', {
-          client,
-          topic,
-          data: JSON.stringify(data),
-        }),
-        atNs: ns,
-      }));
+    clientLogs(observed, topic).map(({ client, data, ns }) => ({
+      ...msg('workload/wrong-lease-lifetime', 'c{client}: {topic}: {data}', {
+        client,
+        topic,
+        data: JSON.stringify(data),
+      }),
+      atNs: ns,
+    }));
   const gone = about('gone').length;
   return [
     {

@@ -14,6 +14,7 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { multiKeySchema } from './options.ts';
+import { clientLogs } from './client_logs.ts';
 
 /** An operation that `multiKeyTxns` can perform on a group of keys. */
 export type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
@@ -39,7 +40,7 @@ const multiKeyDefaults: MultiKeyOptions = {
 const missingLease: LeaseId = 404n;
 
 /** To keep the log short, a client logs one `groups-read` record per this many reads of a key group. */
-const readsPerNote = 25;
+const readsPerLine = 25;
 
 interface MixedGroup {
   readonly group: number;
@@ -178,15 +179,15 @@ class MultiKeyTxns extends Traffic {
     const { client } = this;
     const values = found.map((kv) => (kv === undefined ? '' : text(kv.value)));
     const mixed: MixedGroup = { group, values };
-    if (new Set(values).size > 1) client.note('mixed-group', mixed);
-    if (++this.reads % readsPerNote === 0) client.note('groups-read', { count: readsPerNote });
+    if (new Set(values).size > 1) client.log('mixed-group', mixed);
+    if (++this.reads % readsPerLine === 0) client.log('groups-read', { count: readsPerLine });
   }
 }
 
 /** Checks that no client of `multiKeyTxns` saw a partial write. Use it as a scenario's `check`. */
-export function checkMultiKeyTxns({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const reads = notes.filter(({ topic }) => topic === 'groups-read').length * readsPerNote;
-  const mixed = notes.filter(({ topic }) => topic === 'mixed-group');
+export function checkMultiKeyTxns(observed: WorkloadRecord): readonly PropertyReport[] {
+  const reads = clientLogs(observed, 'groups-read').length * readsPerLine;
+  const mixed = clientLogs(observed, 'mixed-group');
   return [
     {
       id: 'etcd/txn-atomicity',

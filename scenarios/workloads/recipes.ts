@@ -1,7 +1,7 @@
 /**
  * Helpers shared by the scenarios that test client recipes, such as locks, elections and queues. They include
- * typed log topics, conversion of checker results to reports, a check that watches leave no gap after a read,
- * and a common nemesis.
+ * conversion of checker results to reports, a check that watches leave no gap after a read, and a common
+ * nemesis.
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
@@ -13,36 +13,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
-
-/** A record that a client logged. */
-export interface TopicRecord<Data> {
-  /** The client's number, starting at 1. */
-  readonly client: number;
-  readonly ns: number;
-  readonly data: Data;
-}
-
-/**
- * A named, typed channel for a workload's log records. Clients write records with `note`, and a check reads
- * them back with `of`. `Data` must be plain data.
- */
-export class Topic<Data> {
-  private readonly name: string;
-
-  constructor(name: string) {
-    this.name = name;
-  }
-
-  note(client: WorkloadClient, data: Data): void {
-    client.note(this.name, data);
-  }
-
-  of({ notes }: WorkloadRecord): TopicRecord<Data>[] {
-    return notes
-      .filter(({ topic }) => topic === this.name)
-      .map(({ client, ns, data }) => ({ client, ns, data: data as Data }));
-  }
-}
+import { typedLogs } from './client_logs.ts';
 
 /**
  * Builds a property report from a checker's violations. `nsOf` maps a position in the checker's input to its
@@ -65,7 +36,9 @@ export function nameOf({ client }: { readonly client: number }): string {
   return `c${client}`;
 }
 
-const watching = new Topic<{ readonly read: number; readonly from: number }>('recipe-watching');
+const { log, logged } = typedLogs<{
+  'recipe-watching': { readonly read: number; readonly from: number };
+}>();
 
 /**
  * Adds a check to a scenario whose recipe reads a key and then watches it: the watch must start no later than
@@ -81,12 +54,14 @@ export function withoutGaps(
   return {
     ...scenario,
     workload: (client) =>
-      scenario.workload(Object.assign(Object.create(client) as WorkloadClient, { etcd: noting(client) })),
+      scenario.workload(
+        Object.assign(Object.create(client) as WorkloadClient, { etcd: loggingWatches(client) }),
+      ),
     check: (observed) => [scenario.check(observed), checkWatchGaps(observed)].flat(),
   };
 }
 
-function noting(client: WorkloadClient): EtcdClient {
+function loggingWatches(client: WorkloadClient): EtcdClient {
   const { etcd } = client;
   let read = 0;
   function* reading<Response extends { readonly header: { readonly revision: number } }>(
@@ -102,14 +77,14 @@ function noting(client: WorkloadClient): EtcdClient {
     range: (request, options) => reading(etcd.range(request, options)),
     txn: (request, options) => reading(etcd.txn(request, options)),
     watch(options) {
-      watching.note(client, { read, from: options.start_revision ?? 0 });
+      log(client, 'recipe-watching', { read, from: options.start_revision ?? 0 });
       return etcd.watch(options);
     },
   };
 }
 
 function checkWatchGaps(observed: WorkloadRecord): PropertyReport {
-  const waits = watching.of(observed);
+  const waits = logged(observed, 'recipe-watching');
   return {
     id: 'recipe/no-watch-gap',
     guarantee:

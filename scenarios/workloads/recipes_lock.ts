@@ -17,10 +17,11 @@ import {
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, Topic } from './recipes.ts';
+import { checkOf } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
+import { typedLogs } from './client_logs.ts';
 
 const ttlSeconds = 2;
 const lockName = bytes('lock');
@@ -32,7 +33,7 @@ export const lockParts = {
     new FencedRegister(etcd, bytes('protected')).write(token, bytes(value)),
 };
 
-interface OwnerNote {
+interface OwnerFields {
   readonly token: number;
   readonly requestedNs: number;
   /**
@@ -42,12 +43,12 @@ interface OwnerNote {
   readonly sureUntilNs: number;
 }
 
-const held = new Topic<OwnerNote>('lock-held');
-const sure = new Topic<{ readonly token: number; readonly sureUntilNs: number }>('lock-sure');
-const releasing = new Topic<{ readonly token: number }>('lock-releasing');
-const used = new Topic<{ readonly token: number; readonly accepted: boolean; readonly revision: number }>(
-  'lock-used',
-);
+const { log, logged } = typedLogs<{
+  'lock-held': OwnerFields;
+  'lock-sure': { readonly token: number; readonly sureUntilNs: number };
+  'lock-releasing': { readonly token: number };
+  'lock-used': { readonly token: number; readonly accepted: boolean; readonly revision: number };
+}>();
 
 /**
  * Each client repeatedly takes the lock and writes to the protected register. Sometimes it pauses until its
@@ -85,27 +86,27 @@ function* useLock(
 ): Script {
   const { random, etcd } = client;
   const { token } = ownership;
-  held.note(client, { token, requestedNs, sureUntilNs: yield* session.aliveUntilNs() });
+  log(client, 'lock-held', { token, requestedNs, sureUntilNs: yield* session.aliveUntilNs() });
   const pauses = random.chance(1, 5);
   for (let write = random.between(1, 4); write > 0; write--) {
     yield* client.sleep(random.below(150));
-    sure.note(client, { token, sureUntilNs: yield* session.aliveUntilNs() });
+    log(client, 'lock-sure', { token, sureUntilNs: yield* session.aliveUntilNs() });
     if (pauses) {
       // Simulate a process pause: stop renewing, then continue as if nothing had happened.
       yield* session.abandon();
       yield* client.sleep(random.between(1000, 7000));
     }
     const written = yield* parts.write(etcd, token, `c${client.number}`);
-    if (written.status === 'ok') used.note(client, { token, ...written.value });
+    if (written.status === 'ok') log(client, 'lock-used', { token, ...written.value });
   }
-  releasing.note(client, { token });
+  log(client, 'lock-releasing', { token });
   yield* new Mutex(session, lockName).unlock(ownership, 3000);
 }
 
 function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: number })[] {
-  const given = new Map(releasing.of(observed).map(({ ns, data }) => [data.token, ns]));
-  const sures = new Map(sure.of(observed).map(({ data }) => [data.token, data.sureUntilNs]));
-  return held.of(observed).map(({ client, ns, data: { token, requestedNs, sureUntilNs } }) => {
+  const given = new Map(logged(observed, 'lock-releasing').map(({ ns, data }) => [data.token, ns]));
+  const sures = new Map(logged(observed, 'lock-sure').map(({ data }) => [data.token, data.sureUntilNs]));
+  return logged(observed, 'lock-held').map(({ client, ns, data: { token, requestedNs, sureUntilNs } }) => {
     const releasedNs = given.get(token) ?? null;
     const untilNs = Math.max(sureUntilNs, sures.get(token) ?? 0);
     return {
@@ -123,7 +124,7 @@ function holdsOf(observed: WorkloadRecord): (Hold & { readonly sureUntilNs: numb
 function usesOf(observed: WorkloadRecord): Use[] {
   // Use each write's revision as its time, so that the checker sees the writes in the order in which the
   // store applied them.
-  return used.of(observed).map(({ data }) => ({
+  return logged(observed, 'lock-used').map(({ data }) => ({
     resource: 'the register',
     token: data.token,
     ns: data.revision,
@@ -139,7 +140,7 @@ export function exclusionOf(observed: WorkloadRecord): ExclusionReport & { reado
 
 export function checkLockRecipe(observed: WorkloadRecord): PropertyReport[] {
   const holds = holdsOf(observed);
-  const uses = used.of(observed);
+  const uses = logged(observed, 'lock-used');
   const { violations, overlaps, refused } = exclusionOf(observed);
   const fencing = violations.filter(({ rule }) => rule === 'fencing');
   const tokens = violations.filter(({ rule }) => rule !== 'fencing');

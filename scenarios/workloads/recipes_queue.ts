@@ -9,10 +9,11 @@ import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/c
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, type TopicRecord, Topic } from './recipes.ts';
+import { checkOf } from './recipes.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { counted } from '../../sim/checkers/history/messages.ts';
+import { typedLogs } from './client_logs.ts';
 
 /** The interface that both queue types offer to the workload. */
 interface AnyQueue extends Pick<Queue, 'dequeue' | 'acknowledge'> {
@@ -25,10 +26,12 @@ type MakeQueue = (etcd: EtcdClient) => AnyQueue;
 export const fifoQueue: MakeQueue = (etcd) => new Queue(etcd, bytes('queue'));
 export const priorityQueue: MakeQueue = (etcd) => new PriorityQueue(etcd, bytes('queue'));
 
-const putting = new Topic<{ readonly value: string; readonly priority: number }>('queue-putting');
-const put = new Topic<{ readonly value: string; readonly status: string }>('queue-put');
-const taking = new Topic<null>('queue-taking');
-const took = new Topic<{ readonly value: string; readonly revision: number }>('queue-took');
+const { log, logged } = typedLogs<{
+  'queue-putting': { readonly value: string; readonly priority: number };
+  'queue-put': { readonly value: string; readonly status: string };
+  'queue-taking': undefined;
+  'queue-took': { readonly value: string; readonly revision: number };
+}>();
 
 /** How long a consumer waits for an item. After the load ends, a timeout means that the queue is drained. */
 const dequeueTimeoutMs = 4000;
@@ -48,9 +51,9 @@ function* producer(client: WorkloadClient, make: MakeQueue): Script {
     yield* client.sleep(random.below(250));
     const value = `c${client.number}.${number}`;
     const priority = random.below(3);
-    putting.note(client, { value, priority });
+    log(client, 'queue-putting', { value, priority });
     const { status } = yield* queue.enqueue(bytes(value), priority);
-    put.note(client, { value, status });
+    log(client, 'queue-put', { value, status });
   }
 }
 
@@ -59,12 +62,12 @@ function* consumer(client: WorkloadClient, make: MakeQueue): Script {
   const name = bytes(`c${client.number}`);
   for (;;) {
     const isLast = client.over;
-    taking.note(client, null);
+    log(client, 'queue-taking');
     const claim = yield* queue.dequeue(name, dequeueTimeoutMs);
     if (claim.status === 'timeout' && isLast) return;
     if (claim.status !== 'ok') continue;
     const { value, revision } = claim.value;
-    took.note(client, { value: text(value), revision });
+    log(client, 'queue-took', { value: text(value), revision });
     yield* client.sleep(client.random.below(100));
     if (!client.random.chance(1, 5)) yield* queue.acknowledge(claim.value, 3000);
   }
@@ -72,9 +75,11 @@ function* consumer(client: WorkloadClient, make: MakeQueue): Script {
 
 /** Rebuilds the history: all enqueues, followed by all dequeues. */
 function queueOperations(observed: WorkloadRecord): PriorityOperation[] {
-  const priorities = new Map(putting.of(observed).map(({ data }) => [data.value, data.priority]));
-  const ends = new Map(put.of(observed).map((note) => [note.data.value, note]));
-  const enqueues = putting.of(observed).flatMap(({ ns, data }): PriorityOperation[] => {
+  const priorities = new Map(
+    logged(observed, 'queue-putting').map(({ data }) => [data.value, data.priority]),
+  );
+  const ends = new Map(logged(observed, 'queue-put').map((line) => [line.data.value, line]));
+  const enqueues = logged(observed, 'queue-putting').flatMap(({ ns, data }): PriorityOperation[] => {
     const end = ends.get(data.value);
     if (end?.data.status === 'fail') return [];
     return [{ kind: 'enqueue', ...data, callNs: ns, returnNs: end?.data.status === 'ok' ? end.ns : null }];
@@ -90,16 +95,16 @@ function dequeues(observed: WorkloadRecord, priorities: ReadonlyMap<string, numb
   const operations: PriorityOperation[] = [];
   const began = new Map<number, number>();
   const claims = new Set<number>();
-  const notes: TopicRecord<{ readonly value: string; readonly revision: number } | null>[] = [
-    ...taking.of(observed),
-    ...took.of(observed),
+  const lines = [
+    ...logged(observed, 'queue-taking').map((each) => ({ ...each, data: null })),
+    ...logged(observed, 'queue-took'),
   ];
   // A consumer logs `taking` before each attempt and `took` after it receives an item. At equal times, sort
   // `taking` first.
-  notes.sort(
+  lines.sort(
     (a, b) => a.ns - b.ns || Number(a.data !== null) - Number(b.data !== null) || a.client - b.client,
   );
-  for (const { client, ns, data } of notes) {
+  for (const { client, ns, data } of lines) {
     const callNs = began.get(client) ?? ns;
     if (data === null) {
       began.set(client, callNs);
@@ -124,7 +129,7 @@ export function queueFacts(observed: WorkloadRecord): {
   readonly redeliveries: number;
   readonly taken: number;
 } {
-  const all = took.of(observed);
+  const all = logged(observed, 'queue-took');
   const claims = new Set(all.map(({ data }) => data.revision));
   return { redeliveries: all.length - claims.size, taken: claims.size };
 }

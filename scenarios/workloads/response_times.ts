@@ -8,6 +8,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { clientLogs } from './client_logs.ts';
 
 /** Longer than any response takes in a healthy cluster, and shorter than an election. */
 const responseMsMax = 1000;
@@ -59,8 +60,8 @@ class TimingClient implements WorkloadClient {
     return this.client.v2Watch(...args);
   }
 
-  note(about: string, data: unknown): void {
-    this.client.note(about, data);
+  log(about: string, fields?: object): void {
+    this.client.log(about, fields);
   }
 
   sleep(ms: number): Script {
@@ -87,7 +88,7 @@ class TimingClient implements WorkloadClient {
     const begunNs = yield* this.client.etcd.now();
     const result = yield* call;
     const tookMs = ((yield* this.client.etcd.now()) - begunNs) / nsPerMs;
-    if (this.isServed && tookMs > responseMsMax) this.note(topic, { what, ms: Math.round(tookMs) });
+    if (this.isServed && tookMs > responseMsMax) this.log(topic, { what, ms: Math.round(tookMs) });
     this.isServed ||= result.status === 'ok';
     return result;
   }
@@ -98,7 +99,7 @@ class TimingClient implements WorkloadClient {
  * faults.
  */
 export function checkPromptResponses(observed: WorkloadRecord): PropertyReport[] {
-  const late = observed.notes.filter((note) => note.topic === topic);
+  const late = clientLogs(observed, topic);
   return [
     {
       id: 'etcd/prompt-responses',

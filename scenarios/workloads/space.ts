@@ -4,6 +4,7 @@ import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { msg } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { clientLogs, hasLogged } from './client_logs.ts';
 
 export const noSpace = 'etcdserver: mvcc: database space exceeded';
 
@@ -26,9 +27,9 @@ const refusalsUnalarmedMax = 100;
  * Checks that rejected writes raise an alarm. Clients must log `full` for each rejected write and `alarm`
  * when they see an alarm.
  */
-export function checkSpaceAlarm({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const refusals = notes.filter(({ topic }) => topic === 'full');
-  const late = notes.some(({ topic }) => topic === 'alarm') ? undefined : refusals[refusalsUnalarmedMax];
+export function checkSpaceAlarm(observed: WorkloadRecord): readonly PropertyReport[] {
+  const refusals = clientLogs(observed, 'full');
+  const late = hasLogged('alarm')(observed) ? undefined : refusals[refusalsUnalarmedMax];
   const summary = msg(
     'workload/missing-space-alarm',
     'writes were rejected for lack of space, but no NOSPACE alarm was raised',

@@ -6,7 +6,6 @@ import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkInput } from '../../sim/base/input.ts';
@@ -75,7 +74,7 @@ export class Pace {
     for (; this.nextNs <= nowNs; this.nextNs += this.gapNs()) this.waiting++;
     const count = this.waiting - options.waitingMax;
     if (count > 0) {
-      client.note(turnedAwayTopic, { count });
+      client.log(turnedAwayTopic, { count });
       this.waiting = options.waitingMax;
     }
     if (this.waiting > 0) {
@@ -269,9 +268,4 @@ export function roles(counted: readonly Role[], rest: Workload): Workload {
     }
     return rest(client);
   };
-}
-
-/** Returns a predicate that is true once any client has logged a record under `topic`. */
-export function noted(topic: string): (observed: WorkloadRecord) => boolean {
-  return ({ notes }) => notes.some((note) => note.topic === topic);
 }

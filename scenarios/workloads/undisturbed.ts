@@ -12,6 +12,7 @@ import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { registersSchema } from './options.ts';
+import { clientLogs } from './client_logs.ts';
 
 /**
  * The longest that a request may take. It is ten times the normal latency with the default disks and network.
@@ -38,7 +39,7 @@ export function undisturbed(options: RegistersOptions): Workload {
       const result = yield* call;
       const waitedMs = Math.round(((yield* client.etcd.now()) - callNs) / nsPerMs);
       if (isServed && (result.status !== 'ok' || waitedMs > waitMsMax))
-        client.note('disturbed', {
+        client.log('disturbed', {
           kind,
           key,
           waitedMs,
@@ -77,8 +78,8 @@ function describeDisturbance(client: number, { error, ...call }: Disturbance): S
 }
 
 /** Reports each failed or slow request of an `undisturbed` client. Use it as a scenario's `check`. */
-export function checkUndisturbed({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const found = notes.filter(({ topic }) => topic === 'disturbed');
+export function checkUndisturbed(observed: WorkloadRecord): readonly PropertyReport[] {
+  const found = clientLogs(observed, 'disturbed');
   return [
     {
       id: 'etcd/client-isolation',

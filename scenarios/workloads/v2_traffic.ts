@@ -5,7 +5,6 @@
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -13,6 +12,7 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { v2TrafficSchema } from './options.ts';
+import { clientLogs, type RunLogs } from './client_logs.ts';
 
 /** Options of `v2Traffic`. */
 export interface V2TrafficOptions {
@@ -127,8 +127,8 @@ interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 're
  * If the search runs out of steps, only the beginning of the history is checked, or none of it. That is not a
  * violation, and the report's `detail` says how many operations were checked.
  */
-export function checkV2Traffic({ notes }: WorkloadRecord): readonly PropertyReport[] {
-  const history = historyOf(notes);
+export function checkV2Traffic(observed: RunLogs): readonly PropertyReport[] {
+  const history = historyOf(observed);
   let { length } = history;
   for (let halvings = 0; halvings <= halvingsMax; halvings++, length >>= 1) {
     const { violations, verdict } = checkV2(firstOf(history, length), { stepsMax });
@@ -152,17 +152,12 @@ export function checkV2Traffic({ notes }: WorkloadRecord): readonly PropertyRepo
 }
 
 /** Returns the v2 operations in call order. */
-export function historyOf(notes: WorkloadRecord['notes']): readonly V2Operation[] {
-  const returned = new Map<number, Returned>();
-  for (const { topic, data } of notes)
-    if (topic === 'v2-response') returned.set((data as Returned).id, data as Returned);
-  return notes
-    .filter(({ topic }) => topic === 'v2-request')
-    .map(({ client, data }) => {
-      const invocation = data as Invocation;
-      const completion = returned.get(invocation.id) ?? noResponse;
-      return { process: invocation.id, client: `c${client}`, ...invocation, ...completion };
-    });
+export function historyOf(observed: RunLogs): readonly V2Operation[] {
+  const returned = new Map(clientLogs<Returned>(observed, 'v2-response').map(({ data }) => [data.id, data]));
+  return clientLogs<Invocation>(observed, 'v2-request').map(({ client, data: invocation }) => {
+    const completion = returned.get(invocation.id) ?? noResponse;
+    return { process: invocation.id, client: `c${client}`, ...invocation, ...completion };
+  });
 }
 
 /**

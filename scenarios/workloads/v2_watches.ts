@@ -12,7 +12,6 @@ import {
   type V2WatchRequested,
   v2WatchTopics,
 } from '../../sim/services/etcd/workload/v2.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
 import { msg } from '../../sim/base/message.ts';
@@ -20,6 +19,7 @@ import type { PropertyReport } from '../../sim/trace/violation.ts';
 import { summaryOf } from '../../sim/checkers/history/messages.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import { v2WatcherSchema } from './options.ts';
+import { clientLogs, type RunLogs } from './client_logs.ts';
 
 /** Options of `v2Watcher`. */
 export interface V2WatcherOptions {
@@ -82,7 +82,7 @@ export function v2Watcher(options: V2WatcherOptions): Workload {
         watch.end();
         if (random.chance(1, 3)) member = 1 + (member % members);
       } else if (start.status === 'refused') {
-        client.note(v2WatcherTopics.cleared, { waitIndex, etcdIndex: start.etcdIndex });
+        client.log(v2WatcherTopics.cleared, { waitIndex, etcdIndex: start.etcdIndex });
         const { status } = yield* client.v2(member, { kind: 'get', key, recursive });
         if (status === 'ok') waitIndex = start.etcdIndex + 1;
         else yield* client.sleep(retryMs);
@@ -114,7 +114,7 @@ function* read(
     if (random.chance(absencesPer1000, 1000)) yield* client.sleep(absenceMs);
     else if (pauseMsMax > 0) yield* client.sleep(random.between(0, pauseMsMax));
   }
-  if (watch.isOverflown) client.note(v2WatcherTopics.overflown, { next });
+  if (watch.isOverflown) client.log(v2WatcherTopics.overflown, { next });
   return next;
 }
 
@@ -128,7 +128,7 @@ function* isSettled(client: WorkloadClient, watch: OpenV2Watch, member: number):
     const { status } = yield* client.v2(member, { kind: 'get', key: '/' });
     const event: V2WatchEvent | null = yield* watch.next(settleMs);
     if (status !== 'ok' || event !== null || watch.isOver) continue;
-    client.note(v2WatcherTopics.settled, { id: watch.id, callNs });
+    client.log(v2WatcherTopics.settled, { id: watch.id, callNs });
     return true;
   }
   return false;
@@ -145,13 +145,10 @@ const usualStepsMax = 30_000;
  * exceeds `stepsMax`, it is retried on the first half of the history, then on the first quarter, and so on.
  * The report's `detail` says how many operations were checked.
  */
-export function checkV2Watchers(
-  { notes }: Pick<WorkloadRecord, 'notes'>,
-  stepsMax = usualStepsMax,
-): readonly PropertyReport[] {
-  const operations = historyOf(notes);
-  const watches = watchesOf(notes);
-  const settled = settledIndex(notes, operations, watches);
+export function checkV2Watchers(observed: RunLogs, stepsMax = usualStepsMax): readonly PropertyReport[] {
+  const operations = historyOf(observed);
+  const watches = watchesOf(observed);
+  const settled = settledIndex(observed, operations, watches);
   const whole = checkV2History({ operations, watches }, { stepsMax, settled });
   let events = 0;
   for (const watch of watches) events += watch.events.length;
@@ -221,13 +218,14 @@ function watchesUntil(watches: readonly V2Watch[], endNs: number): readonly V2Wa
  * caught up.
  */
 function settledIndex(
-  notes: WorkloadRecord['notes'],
+  observed: RunLogs,
   operations: readonly V2Operation[],
   watches: readonly V2Watch[],
 ): number {
-  const left = notes.flatMap(({ topic, data }) =>
-    topic === v2WatcherTopics.settled ? [data as { readonly id: number; readonly callNs: number }] : [],
-  );
+  const left = clientLogs<{ readonly id: number; readonly callNs: number }>(
+    observed,
+    v2WatcherTopics.settled,
+  ).map(({ data }) => data);
   const ids = new Set(left.map(({ id }) => id));
   if (watches.some(({ id, returnNs }) => returnNs === null && !ids.has(id))) return 0;
   const endNs = left.reduce((first, { callNs }) => Math.min(first, callNs), Infinity);
@@ -258,15 +256,15 @@ interface Skip {
 }
 
 /** Returns the v2 watches in call order. */
-export function watchesOf(notes: WorkloadRecord['notes']): readonly V2Watch[] {
+export function watchesOf(observed: RunLogs): readonly V2Watch[] {
   const kept = new Map<number, WatchRecord>();
-  for (const { topic, client, ns, data } of notes) {
+  for (const { topic, client, ns, data } of clientLogs(observed)) {
     if (topic === v2WatchTopics.requested) {
       const request = data as V2WatchRequested;
       kept.set(request.id, { request, client: `c${client}`, events: [], skips: [], returnNs: null });
       continue;
     }
-    const watch = kept.get((data as { readonly id?: number } | null)?.id ?? 0);
+    const watch = kept.get((data as { readonly id?: number }).id ?? 0);
     if (watch === undefined) continue;
     if (topic === v2WatchTopics.received) {
       watch.events.push((data as { readonly event: V2WatchEvent }).event);

@@ -87,7 +87,7 @@ function* readSome(client: WorkloadClient, options: WatchReaderOptions, start: n
   const watches: WatchHandle[] = [];
   if (options.triesNegativeRevision && random.chance(1, 4)) {
     watches.push(yield* etcd.watch({ ...create, start_revision: -1 }));
-    client.note('negative-revision', {});
+    client.log('negative-revision', {});
   }
   for (let i = 0; i < options.watches; i++) {
     const own = start === 0 || i === 0 ? start : start + i * 10;

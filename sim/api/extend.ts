@@ -65,7 +65,6 @@ export type {
 export type { ClientPool, WorkloadPhase } from '../run/workload/clients.ts';
 export type { ArbitraryValue, InputArbitrary } from '../run/workload/input.ts';
 export type { WorkloadProgram } from '../run/workload/workload_program.ts';
-export type { ClientNote } from '../run/world/logs.ts';
 export type { MachineGroup, World } from '../run/world/world.ts';
 export type { CallbackService } from '../runtimes/callback/callback.ts';
 export type { GoService, PerMachine } from '../runtimes/go/go.ts';

@@ -128,7 +128,7 @@ function logActions(capture: Capture): LocalAction[] {
   const lines = world.logs.lines.filter(({ text }) => !text.startsWith('Uncaught '));
   return lines.map((line) => ({
     ...localAction(capture, 'log', line.event, verbatim('')),
-    // A client's note is an event of lane 0.
+    // A `client.log` call is an event of lane 0.
     lane: lanes.get(line.machine) ?? 0,
     ...describeLog(line),
   }));

@@ -235,16 +235,10 @@ class Selector {
   /** Without cited evidence, the logs and files that the property read stand in for it. */
   private addReads(): void {
     const { violation, passing, faultGroups } = this.input;
-    const { recorder, world } = this.run.capture;
+    const { recorder } = this.run.capture;
     const reads = recorder.failedReads.get(violation.id);
     if (reads === undefined) return;
     const read = this.actionsRead(reads);
-    // A property that read neither can only have learned of the clients' doings from their notes.
-    if (reads.length === 0 && world.notes.length > 0) {
-      const { trace } = this.run.capture;
-      const notes = this.actions.filter(({ events }) => trace.kinds[events[0] ?? -1] === Kind.note);
-      for (const note of notes.slice(-2)) this.nominate(note, Score.last);
-    }
     const usual = new Set(passing?.run.all.map(identityOf));
     const seen = new Set<string>();
     const isUnusual = (action: Action): boolean => passing !== undefined && !usual.has(identityOf(action));

@@ -513,7 +513,7 @@ export class Run {
     return { ...this.describe(explainedBy(activity, verdict), linearizations), activity };
   }
 
-  /** A program that only records notes is idle too, unless there is a property that could read them. */
+  /** A program that only logs is idle too, unless there is a property that could read its lines. */
   private isIdle(): boolean {
     const { check, always, eventually } = this.request.scenario;
     const hasProperties = check !== undefined || Object.keys({ ...always, ...eventually }).length > 0;
@@ -607,7 +607,6 @@ export class Run {
     return {
       services,
       input: this.input?.copy(),
-      notes: world.notes,
       exits: world.exits,
       shutdowns: world.shutdowns,
       clients: options.clients,
@@ -630,7 +629,7 @@ export class Run {
       },
       get idle() {
         return (
-          !clients.hasRequested() && world.notes.length === phases.noteCount && options.load === undefined
+          !clients.hasRequested() && world.clientLogCount === phases.logCount && options.load === undefined
         );
       },
       get summary() {

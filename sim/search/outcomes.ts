@@ -25,14 +25,15 @@ export function mayDependOnOutcomes(
     return lanes.some(({ kind, name }) => kind === 'client' && name === fields['machine']);
   // The workloads of built-in scenarios expect any operation to fail.
   if (rejectsVacuousPass !== true) return false;
-  const readsNotes = (reader: string): boolean =>
-    activity?.reads.some((each) => each.property === reader && each.source === 'notes' && !each.isEmpty) ===
-    true;
+  const readsClientLogs = (reader: string): boolean =>
+    activity?.reads.some((each) => each.property === reader && each.hasClientLines === true) === true;
   // A duplicate in a service's own records is real, whatever the workload believed.
   if (messageId === 'scenario/duplicate')
-    return readsNotes(id) || evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client');
+    return (
+      readsClientLogs(id) || evidence.some((event) => lanes[trace.lanes[event] as number]?.kind === 'client')
+    );
   if (id === checkId || /^(?:always|eventually|workload)\//.test(id)) return true;
   if (model !== undefined && operations.length > 0) return false;
   // `check` can return reports with any id.
-  return readsNotes(checkId);
+  return readsClientLogs(checkId);
 }

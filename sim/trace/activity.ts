@@ -26,6 +26,8 @@ export interface PropertyRead {
   /** The expression that read the data, such as `logs('charged')`. */
   readonly source: string;
   readonly isEmpty: boolean;
+  /** Whether the source is a log topic with lines of the workload's clients. */
+  readonly hasClientLines?: boolean;
   /** A possible reason why the source is empty. */
   readonly hint?: StructuredMessage;
   /** Whether the hint shows a defect of the test, as opposed to an event that this seed did not have. */

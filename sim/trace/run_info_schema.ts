@@ -41,6 +41,7 @@ export const activitySchema = z.object({
       source: text,
       isEmpty: flag,
       hint: message.optional(),
+      hasClientLines: flag.optional(),
       isSuspect: flag.optional(),
     }),
   ),

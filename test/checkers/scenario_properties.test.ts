@@ -10,20 +10,21 @@ import type { RedisProgram } from '../../scenarios/models/redis_sentinel.ts';
 import type { Server } from '../../scenarios/models/zookeeper.ts';
 import { calls } from '../../sim/api/checkers.ts';
 import { evaluate } from '../../sim/run/verdict/findings.ts';
-import type { ClientNote } from '../../sim/run/world/logs.ts';
+import type { ClientLog } from '../../scenarios/workloads/client_logs.ts';
+import { logsOf } from '../client_lines.ts';
 import { checkFinalState, checkModel } from '../../sim/run/verdict/properties.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { CompleteScenario, WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
 import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
 import { verbatim } from '../../sim/base/message.ts';
 
-type Note = Omit<ClientNote, 'ns'>;
+type Line = Omit<ClientLog, 'ns'>;
 
-const note = (topic: string, data: unknown = null, client = 1): Note => ({ topic, data, client });
+const line = (topic: string, data: object = {}, client = 1): Line => ({ topic, data, client });
 
-/** Builds a workload record from client log records (notes), with timestamps of 1 ms, 2 ms and so on. */
-function noted(...notes: readonly (Note | readonly Note[])[]): Partial<WorkloadRecord> {
-  return { notes: notes.flat().map((each, at) => ({ ...each, ns: (at + 1) * nsPerMs })) };
+/** Builds a workload record from client log records, with timestamps of 1 ms, 2 ms and so on. */
+function logged(...lines: readonly (Line | readonly Line[])[]): Partial<WorkloadRecord> {
+  return logsOf(lines.flat().map((each, at) => ({ ...each, ns: (at + 1) * nsPerMs })));
 }
 
 const anHourLater = { healedNs: 3600 * nsPerSecond };
@@ -31,45 +32,45 @@ const unfinished = { woundDown: false };
 const round = { round: 1 };
 
 const enqueue = (value: string, priority = 0) => [
-  note('queue-putting', { value, priority }),
-  note('queue-put', { value, status: 'ok' }),
+  line('queue-putting', { value, priority }),
+  line('queue-put', { value, status: 'ok' }),
 ];
 const dequeue = (value: string, revision: number) => [
-  note('queue-taking'),
-  note('queue-took', { value, revision }),
+  line('queue-taking'),
+  line('queue-took', { value, revision }),
 ];
 const hold = (token: number) => ({ token, requestedNs: 0, sureUntilNs: nsPerSecond });
 const elected = (token: number) => [
-  note('election-won', hold(token), token),
-  note('election-sure', hold(token), token),
+  line('election-won', hold(token), token),
+  line('election-sure', hold(token), token),
 ];
 const fencedWrite = (token: number, revision: number) =>
-  note('lock-used', { token, revision, accepted: true });
+  line('lock-used', { token, revision, accepted: true });
 const increment = (revision: number) =>
-  note('bank-committed', { revision, reads: [{ key: 'a', modRevision: 0 }], writes: ['a'], conflicts: 0 });
+  line('bank-committed', { revision, reads: [{ key: 'a', modRevision: 0 }], writes: ['a'], conflicts: 0 });
 const differentViews = (topic: string) =>
-  noted(
+  logged(
     ['source', 'copy'].map((follower, at) =>
-      note(topic, { follower, revision: 2, content: follower }, at + 1),
+      line(topic, { follower, revision: 2, content: follower }, at + 1),
     ),
   );
 const gossip = (member: number, dead: readonly number[] = []) =>
-  note('view', { member, view: { alive: [member], suspect: [], dead } });
+  line('seen', { member, view: { alive: [member], suspect: [], dead } });
 const transaction = (step: object, isCommitted: boolean) => [
-  note('begin'),
-  note('commit', [step]),
-  note('committed', isCommitted),
+  line('begin'),
+  line('commit', { steps: [step] }),
+  line('committed', { result: isCommitted }),
 ];
 const syncedRead = [
-  note('read-started', { path: '/a' }),
-  note('read', { path: '/a', zxid: 1, epoch: 1, isSynced: true }),
+  line('read-started', { path: '/a' }),
+  line('read', { path: '/a', zxid: 1, epoch: 1, isSynced: true }),
 ];
 
-function v2Call(id: number, input: object, node: object): Note[] {
+function v2Call(id: number, input: object, node: object): Line[] {
   const outcome = { status: 'ok', output: { error: null, node, prevNode: null } };
   return [
-    note('v2-request', { id, input, callNs: 10 * id, callSequence: 0 }),
-    note('v2-response', { id, outcome, returnNs: 10 * id + 5, returnSequence: 1 }),
+    line('v2-request', { id, input, callNs: 10 * id, callSequence: 0 }),
+    line('v2-response', { id, outcome, returnNs: 10 * id + 5, returnSequence: 1 }),
   ];
 }
 
@@ -97,75 +98,77 @@ function v2Watched(request: object, ...events: readonly object[]): Partial<Workl
     refused: null,
     callNs: 0,
   };
-  return noted(
-    note('v2-watch-request', { ...defaults, ...request }),
+  return logged(
+    line('v2-watch-request', { ...defaults, ...request }),
     v2Set(1),
     v2Set(2),
-    events.map((event) => note('v2-watch-event', { id: 1, event })),
+    events.map((event) => line('v2-watch-event', { id: 1, event })),
   );
 }
 
 /** For each property id, what a workload observes when it is violated. */
 const violating: Readonly<Record<string, Partial<WorkloadRecord>>> = {
-  'auth/permissions-enforced': noted(
-    note('attempt', { user: 'ann', key: 'a', access: 'write', succeeded: true, callNs: 0, returnNs: 1 }),
+  'auth/permissions-enforced': logged(
+    line('attempt', { user: 'ann', key: 'a', access: 'write', succeeded: true, callNs: 0, returnNs: 1 }),
   ),
-  'barrier/blocks-while-held': noted(
-    note('gate-closed', { fromNs: 0 }),
-    note('gate-crossed', { fromNs: 1.5 * nsPerMs }, 2),
+  'barrier/blocks-while-held': logged(
+    line('gate-closed', { fromNs: 0 }),
+    line('gate-crossed', { fromNs: 1.5 * nsPerMs }, 2),
   ),
-  'barrier/enter-together': noted(note('barrier-came', round), note('barrier-passed', round)),
-  'barrier/leave-together': noted(note('barrier-leaving', round), note('barrier-left', round)),
-  'config/atomic-updates': noted(note('config-mixed', { content: 'a=1 b=2' })),
+  'barrier/enter-together': logged(line('barrier-came', round), line('barrier-passed', round)),
+  'barrier/leave-together': logged(line('barrier-leaving', round), line('barrier-left', round)),
+  'config/atomic-updates': logged(line('config-mixed', { content: 'a=1 b=2' })),
   'config/convergence': differentViews('config-view'),
-  'discovery/timely-removal': noted(
-    note('service-living', { instance: 'a', renewedNs: 0 }),
-    [true, false].map((listed) => note('service-listing', { instance: 'a', listed }, 2)),
+  'discovery/timely-removal': logged(
+    line('service-living', { instance: 'a', renewedNs: 0 }),
+    [true, false].map((listed) => line('service-listing', { instance: 'a', listed }, 2)),
   ),
-  'election/observer-order': noted(
-    note('election-saying', { value: 'a' }),
-    [3, 2].map((token) => note('election-seen', { token, value: 'a', modRevision: token })),
+  'election/observer-order': logged(
+    line('election-saying', { value: 'a' }),
+    [3, 2].map((token) => line('election-seen', { token, value: 'a', modRevision: token })),
   ),
-  'election/single-leader': noted(elected(1), elected(2)),
-  'etcd/client-isolation': noted(note('disturbed', { error: null, kind: 'put', key: 'a', waitedMs: 5000 })),
-  'etcd/history-retention': noted(note('wrong', verbatim('compacted too early'))),
-  'etcd/prompt-responses': noted(note('slow-response', { what: 'put', ms: 5000 })),
-  'etcd/space-alarm': noted(Array.from({ length: 101 }, () => note('full'))),
-  'etcd/txn-atomicity': noted(note('mixed-group', { group: 1, values: ['a', 'b'] })),
-  'lease/holder-keeps-lease': noted(note('vanished')),
-  'lease/holder-sees-expiry': noted(note('immortal'), note('outlived')),
-  'lock/fencing': noted(fencedWrite(2, 5), fencedWrite(1, 6)),
-  'lock/single-holder': noted(note('lock-held', hold(1)), note('lock-held', hold(2), 2)),
+  'election/single-leader': logged(elected(1), elected(2)),
+  'etcd/client-isolation': logged(line('disturbed', { error: null, kind: 'put', key: 'a', waitedMs: 5000 })),
+  'etcd/history-retention': logged(line('wrong', verbatim('compacted too early'))),
+  'etcd/prompt-responses': logged(line('slow-response', { what: 'put', ms: 5000 })),
+  'etcd/space-alarm': logged(Array.from({ length: 101 }, () => line('full'))),
+  'etcd/txn-atomicity': logged(line('mixed-group', { group: 1, values: ['a', 'b'] })),
+  'lease/holder-keeps-lease': logged(line('vanished')),
+  'lease/holder-sees-expiry': logged(line('immortal'), line('outlived')),
+  'lock/fencing': logged(fencedWrite(2, 5), fencedWrite(1, 6)),
+  'lock/single-holder': logged(line('lock-held', hold(1)), line('lock-held', hold(2), 2)),
   'metadata/agreement': differentViews('metadata-view'),
-  'metadata/correct-owner': noted(note('metadata-wrong', { address: '10.0.0.1', owner: 'b' })),
+  'metadata/correct-owner': logged(line('metadata-wrong', { address: '10.0.0.1', owner: 'b' })),
   'mirror/consistent-copy': differentViews('mirror-view'),
-  'mirror/convergence': noted(note('mirror-end', { source: 'a', copy: 'b' })),
-  'multiraft/balance-conservation': noted(note('total', 1)),
-  'multiraft/serializability': noted(
+  'mirror/convergence': logged(line('mirror-end', { source: 'a', copy: 'b' })),
+  'multiraft/balance-conservation': logged(line('total', { total: 1 })),
+  'multiraft/serializability': logged(
     transaction({ kind: 'append', key: 'a', value: 1 }, false),
     transaction({ kind: 'read', key: 'a', value: [1] }, true),
   ),
   'multiraft/transactions-finish': unfinished,
-  'namespace/isolation': noted(note('tenant-foreign', { tenant: 'a', what: 'read b/key' })),
-  'queue/exactly-once': noted(enqueue('a'), dequeue('a', 5), dequeue('a', 6)),
-  'queue/fifo': noted(enqueue('a'), enqueue('b'), dequeue('b', 5), dequeue('a', 6)),
-  'queue/priority-order': noted(enqueue('a', 2), enqueue('b', 1), dequeue('a', 5), dequeue('b', 6)),
-  'recipe/no-watch-gap': noted(note('recipe-watching', { read: 5, from: 7 })),
+  'namespace/isolation': logged(line('tenant-foreign', { tenant: 'a', what: 'read b/key' })),
+  'queue/exactly-once': logged(enqueue('a'), dequeue('a', 5), dequeue('a', 6)),
+  'queue/fifo': logged(enqueue('a'), enqueue('b'), dequeue('b', 5), dequeue('a', 6)),
+  'queue/priority-order': logged(enqueue('a', 2), enqueue('b', 1), dequeue('a', 5), dequeue('b', 6)),
+  'recipe/no-watch-gap': logged(line('recipe-watching', { read: 5, from: 7 })),
   'redis/acknowledged-writes': {
     // All writes that n2 acknowledged during 10 s are lost.
-    notes: [
-      ...Array.from({ length: 20 }, (_, at) => note('acknowledged', [at + 1, 2])),
-      note('found', []),
-    ].map((each, at) => ({ ...each, ns: at * 500 * nsPerMs })),
+    ...logsOf(
+      [
+        ...Array.from({ length: 20 }, (_, at) => line('acknowledged', { number: at + 1, by: 2 })),
+        line('found', { numbers: [] }),
+      ].map((each, at) => ({ ...each, ns: at * 500 * nsPerMs })),
+    ),
   },
-  'stm/balance-conservation': noted(note('bank-balance', { revision: 2, amounts: [1] })),
-  'stm/serializability': noted(increment(2), increment(3)),
-  'swim/accuracy': noted(gossip(1), gossip(2, [1])),
+  'stm/balance-conservation': logged(line('bank-balance', { revision: 2, amounts: [1] })),
+  'stm/serializability': logged(increment(2), increment(3)),
+  'swim/accuracy': logged(gossip(1), gossip(2, [1])),
   'swim/completeness': {
-    ...noted(gossip(1), gossip(2), note('view', { member: 2, view: null })),
+    ...logged(gossip(1), gossip(2), line('seen', { member: 2, view: null })),
     ...anHourLater,
   },
-  'swim/convergence': { ...noted(gossip(1), gossip(2)), ...unfinished },
+  'swim/convergence': { ...logged(gossip(1), gossip(2)), ...unfinished },
   'v2-watch/expiry': v2Watched(
     { waitIndex: 3 },
     {
@@ -181,13 +184,13 @@ const violating: Readonly<Record<string, Partial<WorkloadRecord>>> = {
   'v2-watch/reliable': v2Watched({}, v2Event(2)),
   'v2-watch/start-index': v2Watched({ waitIndex: 2 }, v2Event(1)),
   'v2-watch/truthful': v2Watched({}, v2Event(1), v2Event(2), v2Event(3)),
-  'v2/linearizability': noted(v2Set(1), v2Call(2, { kind: 'get', key: '/k/1' }, { value: 'never written' })),
-  'zookeeper/complete-watches': noted(note('notified', { last: 1, version: 3 })),
-  'zookeeper/fresh-reads': noted(note('wrote', { path: '/a', zxid: 2 }, 2), syncedRead),
+  'v2/linearizability': logged(v2Set(1), v2Call(2, { kind: 'get', key: '/k/1' }, { value: 'never written' })),
+  'zookeeper/complete-watches': logged(line('notified', { last: 1, version: 3 })),
+  'zookeeper/fresh-reads': logged(line('wrote', { path: '/a', zxid: 2 }, 2), syncedRead),
   'zookeeper/lock-progress': anHourLater,
-  'zookeeper/monotonic-reads': noted(note('back', verbatim('a read went back'))),
-  'zookeeper/mutual-exclusion': noted(note('holds'), note('holds', null, 2)),
-  'zookeeper/no-herd': noted(note('releases'), note('woke', null, 2), note('woke', null, 3)),
+  'zookeeper/monotonic-reads': logged(line('back', verbatim('a read went back'))),
+  'zookeeper/mutual-exclusion': logged(line('holds'), line('holds', {}, 2)),
+  'zookeeper/no-herd': logged(line('releases'), line('woke', {}, 2), line('woke', {}, 3)),
 };
 
 /**

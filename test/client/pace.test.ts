@@ -13,6 +13,7 @@ import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { itLong, runs } from '../runs.ts';
+import { logsOf } from '../client_lines.ts';
 
 const calm: EtcdScenario = {
   name: 'paced',
@@ -81,7 +82,7 @@ describe('an open loop', () => {
       for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 150, syncMeanMs: 1 });
     },
     sometimes: {
-      'turned away': ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic),
+      'turned away': ({ isFinal, logs }) => isFinal && logs(turnedAwayTopic).length > 0,
     },
   });
 
@@ -145,10 +146,10 @@ describe('a workload’s keys', () => {
 describe('multi-key txns', () => {
   it('the checker reports a partially written group', () => {
     const observed: WorkloadRecord = {
-      notes: [
+      ...logsOf([
         { client: 1, ns: 5, topic: 'groups-read', data: { count: 25 } },
         { client: 2, ns: 7, topic: 'mixed-group', data: { group: 3, values: ['c1.1', '', 'c1.1'] } },
-      ],
+      ]),
       clients: 2,
       healedNs: 0,
       woundDown: true,

@@ -4,26 +4,26 @@ import { v2Keys } from '../../scenarios/etcd/v2_keys.ts';
 import { checkV2Traffic } from '../../scenarios/workloads/v2_traffic.ts';
 import type { V2Operation } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import type { WorkloadRecord } from '../../sim/run/scenario/scenario.ts';
-import type { ClientNote } from '../../sim/run/world/logs.ts';
+import { type ClientLog, clientLogs } from '../../scenarios/workloads/client_logs.ts';
+import { logsOf } from '../client_lines.ts';
 
 /** Runs the v2 scenario briefly, and returns the records that its clients logged. */
-function notesOf(seed: string): readonly ClientNote[] {
+function linesOf(seed: string): readonly ClientLog[] {
   const run = openRun({ scenario: v2Keys, seed, durationMs: 3000 });
   run.finish();
-  return run.world.notes;
+  return clientLogs(run.state);
 }
 
-const notes = notesOf('3');
+const lines = linesOf('3');
 
-function runCheck(seen: readonly ClientNote[]) {
-  const [check] = checkV2Traffic({ notes: seen } as WorkloadRecord);
+function runCheck(seen: readonly ClientLog[]) {
+  const [check] = checkV2Traffic(logsOf(seen));
   return { messages: check?.violations.map(({ message }) => message), detail: check?.detail?.message };
 }
 
 type ResponseRecord = Pick<V2Operation, 'id' | 'outcome'>;
 
-function hasValue({ topic, data }: ClientNote): boolean {
+function hasValue({ topic, data }: ClientLog): boolean {
   const { outcome } = data as ResponseRecord;
   if (topic !== 'v2-response' || outcome.status !== 'ok' || outcome.output.error !== null) return false;
   return outcome.output.node?.value !== undefined && outcome.output.prevNode === null;
@@ -39,32 +39,32 @@ describe('traffic on the v2 API', () => {
   });
 
   it('the checker rejects a wrong value, and accepts a change that a request without a response explains', () => {
-    expect(runCheck(notes).messages).toEqual([]);
-    const at = notes.findIndex(hasValue);
-    const note = notes[at] as ClientNote;
-    const recorded = note.data as { outcome: { output: { node: object } } };
+    expect(runCheck(lines).messages).toEqual([]);
+    const at = lines.findIndex(hasValue);
+    const line = lines[at] as ClientLog;
+    const recorded = line.data as { outcome: { output: { node: object } } };
     const { output } = recorded.outcome;
     const outcome = {
       status: 'ok',
       output: { ...output, node: { ...output.node, value: 'never written' } },
     };
-    const wrong = notes.with(at, { ...note, data: { ...recorded, outcome } });
+    const wrong = lines.with(at, { ...line, data: { ...recorded, outcome } });
     expect(runCheck(wrong).messages).toHaveLength(1);
     // Without a response, the request may or may not have been applied.
-    expect(runCheck(notes.toSpliced(at, 1)).messages).toEqual([]);
+    expect(runCheck(lines.toSpliced(at, 1)).messages).toEqual([]);
   });
 
   it('works if the cluster has fewer members than the clients target', () => {
     const run = openRun({ scenario: v2Keys, seed: '1', members: 1, durationMs: 2000 });
     run.runUntil(2000 * nsPerMs);
-    const { notes: noted } = run.world;
-    expect(new Set(noted.map(({ client }) => client))).toEqual(new Set([1, 2, 3]));
-    expect(runCheck(noted).messages).toEqual([]);
+    const logged = clientLogs(run.state);
+    expect(new Set(logged.map(({ client }) => client))).toEqual(new Set([1, 2, 3]));
+    expect(runCheck(logged).messages).toEqual([]);
   });
 
   it('the checker reports how many operations it checked', () => {
-    const requested = notes.filter(({ topic }) => topic === 'v2-request').length;
-    expect(runCheck(notes).detail).toBe(`${requested} of ${requested} operations`);
+    const requested = lines.filter(({ topic }) => topic === 'v2-request').length;
+    expect(runCheck(lines).detail).toBe(`${requested} of ${requested} operations`);
     expect(runCheck([]).detail).toBe('0 of 0 operations');
   });
 });

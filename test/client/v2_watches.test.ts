@@ -9,25 +9,26 @@ import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
-import type { ClientNote } from '../../sim/run/world/logs.ts';
+import { type ClientLog, clientLogs } from '../../scenarios/workloads/client_logs.ts';
+import { logsOf } from '../client_lines.ts';
 
 /**
  * Returns the records that the clients logged while the workload ran. With `isWhole`, it also runs the
  * recovery phase, in which watchers catch up.
  */
-function notesOf(
+function linesOf(
   request: RunRequest & { readonly durationMs: number },
   isWhole = false,
-): readonly ClientNote[] {
+): readonly ClientLog[] {
   const run = openRun(request);
   if (isWhole) run.finish();
   else run.runUntil(request.durationMs * nsPerMs);
-  return run.world.notes;
+  return clientLogs(run.state);
 }
 
 /** Ids of the violated properties. Skips the linearizability search, which `v2_traffic.test.ts` covers. */
-function broken(notes: readonly ClientNote[]): readonly string[] {
-  const checks = checkV2Watchers({ notes }, 1);
+function broken(lines: readonly ClientLog[]): readonly string[] {
+  const checks = checkV2Watchers(logsOf(lines), 1);
   return checks.filter(({ violations }) => violations.length > 0).map(({ id }) => id);
 }
 
@@ -150,13 +151,13 @@ describe('watches of the v2 API in a cluster with faults', () => {
   const short = { scenario: v2Watches, seed: '11', durationMs: 2800 } as const;
   const run = openRun(short);
   run.runUntil(short.durationMs * nsPerMs);
-  const { notes } = run.world;
+  const lines = clientLogs(run.state);
   const faultSchedule = run.faultSchedule;
 
   it('satisfy all guarantees', () => {
-    const checks = checkV2Watchers({ notes });
+    const checks = checkV2Watchers(logsOf(lines));
     expect(checks.map(({ violations }) => violations)).toEqual(checks.map(() => []));
-    const watches = watchesOf(notes);
+    const watches = watchesOf(logsOf(lines));
     expect(watches.filter(({ stream }) => stream).flatMap(({ events }) => events).length).toBeGreaterThan(50);
     expect(watches.filter(({ stream }) => !stream).flatMap(({ events }) => events).length).toBeGreaterThan(
       20,
@@ -165,29 +166,29 @@ describe('watches of the v2 API in a cluster with faults', () => {
 
   it('are replayed exactly', () => {
     expect(faultSchedule).not.toEqual([]);
-    expect(JSON.stringify(notesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(notes));
+    expect(JSON.stringify(linesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(lines));
   });
 
   it('fail the check if a recorded event is removed', () => {
-    const at = notes.findIndex(({ topic, data }) => topic === 'v2-watch-event' && isInside(data, notes));
-    expect(broken(notes.toSpliced(at, 1))).toEqual(['v2-watch/reliable']);
+    const at = lines.findIndex(({ topic, data }) => topic === 'v2-watch-event' && isInside(data, lines));
+    expect(broken(lines.toSpliced(at, 1))).toEqual(['v2-watch/reliable']);
     // The gap is allowed if a snapshot skipped that event.
-    const { id, event } = (notes[at] as ClientNote).data as WatchEventRecord;
+    const { id, event } = (lines[at] as ClientLog).data as WatchEventRecord;
     const skipped = {
-      ...(notes[at] as ClientNote),
+      ...(lines[at] as ClientLog),
       topic: 'v2-watch-skipped',
       data: { id, index: event.index },
     };
-    expect(broken(notes.with(at, skipped))).toEqual([]);
+    expect(broken(lines.with(at, skipped))).toEqual([]);
     const early = { ...skipped, data: { id, index: event.index - 1 } };
-    expect(broken(notes.with(at, early))).toEqual(['v2-watch/reliable']);
+    expect(broken(lines.with(at, early))).toEqual(['v2-watch/reliable']);
   });
 
   const tried = isThorough ? mutants : mutants.slice(0, 1);
   it.each(tried)('detect a store that $what', ({ check, durationMs, seedsMax, isWhole, inject }) => {
     inject();
     const found = Array.from({ length: seedsMax }, (_, i) => `${i + 1}`).find((seed) =>
-      broken(notesOf({ scenario: v2Watches, seed, durationMs }, isWhole)).includes(check),
+      broken(linesOf({ scenario: v2Watches, seed, durationMs }, isWhole)).includes(check),
     );
     expect(found).toBeDefined();
   });
@@ -199,11 +200,11 @@ interface WatchEventRecord {
 }
 
 /** Whether the event is in the middle of a stream and also appears in a recorded response. */
-function isInside(data: unknown, notes: readonly ClientNote[]): boolean {
+function isInside(data: unknown, lines: readonly ClientLog[]): boolean {
   const { id, event } = data as WatchEventRecord;
-  const watch = watchesOf(notes).find((each) => each.id === id);
+  const watch = watchesOf(logsOf(lines)).find((each) => each.id === id);
   if (watch?.stream !== true || event === watch.events[0] || event === watch.events.at(-1)) return false;
-  return notes.some(
+  return lines.some(
     ({ topic, data: recorded }) =>
       topic === 'v2-response' && JSON.stringify(recorded).includes(`"modifiedIndex":${event.index}}`),
   );
@@ -234,7 +235,7 @@ describe('a client that watches through the v2 API', () => {
         yield* nemesis.bounce(1, 200);
       },
     };
-    notesOf({ scenario, seed: '1', durationMs: scenario.durationMs });
+    linesOf({ scenario, seed: '1', durationMs: scenario.durationMs });
     return seen;
   }
 

@@ -52,10 +52,10 @@ it('each client and the properties get their own copy of one value', () => {
     machines: { api: httpStub() },
     input: fc.array(fc.nat(), { minLength: 2 }),
     *workload(client) {
-      client.note('took', client.input.splice(0));
+      client.log('took', { items: client.input.splice(0) });
       yield* client.sleep(1);
     },
-    check: ({ notes, input }) => expect(notes.map(({ data }) => data)).toEqual([input, input, input]),
+    check: ({ logs, input }) => expect(logs('took').map(({ items }) => items)).toEqual([input, input, input]),
   });
   expect(violations).toEqual([]);
 });

@@ -44,7 +44,7 @@ it('one scenario runs etcd, a callback protocol and a Node program, and replays 
     recoveryMs: 1000,
     *workload(client) {
       yield* client.sleep(100);
-      client.note('echoed', yield* client.request(2, 'which?'));
+      client.log('echoed', yield* client.request(2, 'which?'));
     },
     *nemesis(nemesis) {
       yield* nemesis.sleep(1000);

@@ -40,7 +40,7 @@ const logging = (...lines: string[]): Scenario => ({
 describe('a property that read only empty data', () => {
   it.each<[string, Scenario]>([
     ['scenario/check', { check: ({ logs }) => unique(logs('paid'), 'id') }],
-    ['scenario/check', { check: ({ notes, nowMs }) => notes.every(({ ns }) => ns < nowMs) }],
+    ['scenario/check', { check: ({ logs, nowMs }) => logs('paid').every(({ atMs }) => atMs < nowMs) }],
     ['scenario/check', { check: ({ file }) => !file('app', '/lost')?.includes('x') }],
     ['scenario/check', { check: ({ logs }) => [none(logs('lost')), unique(logs('paid'), 'id')] }],
     ['scenario/check', { check: ({ logs }) => none(logs('paid').filter(({ twice }) => twice)) }],
@@ -107,42 +107,49 @@ describe('a property that read only empty data', () => {
 });
 
 describe('a property that selects its data', () => {
-  const noting: Scenario = {
+  const loggingIds: Scenario = {
     ...calm,
     machines: { app: callback(() => ({ applied: [], onRequest() {} })), api: httpStub() },
     *workload(client: Client) {
-      client.note('id', client.number);
+      client.log('id', { id: client.number });
       yield* client.sleep(1);
     },
   };
-  const uniqueNotes = (wanted: string): Scenario => ({
-    check: ({ notes }) => unique(notes.filter(({ topic }) => topic === wanted).map(({ data }) => data)),
+  const uniqueLines = (wanted: string): Scenario => ({
+    check: ({ logs }) =>
+      unique(
+        logs()
+          .filter(({ text }) => text.startsWith(`${wanted} `))
+          .map(({ id }) => id),
+      ),
   });
   const applied: Scenario['check'] = ({ services }) =>
     unique((services['app'] as { program: { applied: [] } }[]).flatMap(({ program }) => program.applied));
 
   it.each<[string, Scenario]>([
-    ['reads/nothing-selected', uniqueNotes('ids')],
+    ['reads/nothing-selected', uniqueLines('ids')],
     ['reads/nothing-selected', { check: applied }],
     ['reads/no-state', { check: () => unique([]) }],
   ])('is inconclusive if unique() never got a value: %s (%#)', (messageId, properties) => {
-    expect(reasonsOf({ ...noting, ...properties }, 1)).toMatchObject([{ fields: { hint: { messageId } } }]);
+    expect(reasonsOf({ ...loggingIds, ...properties }, 1)).toMatchObject([
+      { fields: { hint: { messageId } } },
+    ]);
   });
 
   it.each<Scenario>([
-    uniqueNotes('id'),
+    uniqueLines('id'),
     { check: () => unique([1]) },
-    { check: ({ notes }) => [none(notes.filter(({ topic }) => topic === 'lost')), unique([])] },
+    { check: ({ logs }) => [none(logs().filter(({ text }) => text === 'lost')), unique([])] },
     { check: ({ summary }) => summary.crashes === 0 },
   ])('passes otherwise (%#)', (properties) => {
-    expect(reasonsOf({ ...noting, ...properties }, 1)).toEqual([]);
+    expect(reasonsOf({ ...loggingIds, ...properties }, 1)).toEqual([]);
   });
 
   it('is inconclusive if it waits for all requests of a stub that got none', () => {
     const eventually: Scenario['eventually'] = {
       ok: ({ services }) => (services['api'] as { requests: unknown[] }).requests.every(Boolean),
     };
-    expect(reasonsOf({ ...noting, eventually }, 1)).toMatchObject([
+    expect(reasonsOf({ ...loggingIds, eventually }, 1)).toMatchObject([
       { id: 'eventually/ok', fields: { sources: ['services.api.requests'] } },
     ]);
   });

@@ -81,11 +81,13 @@ describe('passes', () => {
       ...base,
       machines: { etcd: etcd() },
       *workload(client) {
-        for (; ; yield* client.sleep(100)) client.note('put', (yield* client.put('a', '1')).status);
+        for (; ; yield* client.sleep(100))
+          client.log('put', { status: (yield* client.put('a', '1')).status });
       },
       model: { initial: 0, step: (state: number, { key }: { key: string }) => (keys.add(key), state) },
       eventually: {
-        writes: ({ notes, healedNs }) => notes.some(({ ns, data }) => data === 'ok' && ns > healedNs + 1e9),
+        writes: ({ logs, healedNs }) =>
+          logs('put').some(({ atMs, status }) => status === 'ok' && atMs * 1e6 > healedNs + 1e9),
       },
     });
     expect(result).toMatchObject({ passed: true, violations: [] });

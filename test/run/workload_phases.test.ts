@@ -29,17 +29,17 @@ const base = scenario({
   *setup(client) {
     yield* client.sleep(500);
     yield* client.request(1, { f: 'write', value: 'first' });
-    client.note('setup', null);
+    client.log('setup');
   },
   *workload(client) {
-    client.note('workload', null);
+    client.log('workload');
     for (;;) {
       yield* client.request(1, { f: 'write', key: 'other', value: 'first' }, { inHistory: false });
       yield* client.sleep(5000);
     }
   },
   *finalReads(client) {
-    client.note('final', yield* client.request(1, { f: 'read' }));
+    client.log('final', yield* client.request(1, { f: 'read' }));
   },
 });
 
@@ -51,8 +51,12 @@ it('one client runs the setup before the faults, and all run the final reads aft
       nemesis.pause('store');
       yield* nemesis.sleep(1);
     },
-    check({ notes, healedNs }) {
-      seen.push(...notes.map(({ topic, ns }) => `${topic} ${ns > healedNs + 5e9 ? 'after' : 'before'}`));
+    check({ logs, healedNs }) {
+      seen.push(
+        ...logs().map(
+          ({ text, atMs }) => `${text.split(' ')[0]} ${atMs * 1e6 > healedNs + 5e9 ? 'after' : 'before'}`,
+        ),
+      );
     },
   });
   expect(violations).toEqual([]);

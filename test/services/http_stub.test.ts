@@ -129,11 +129,14 @@ describe('a fault', () => {
       *workload(client) {
         for (const body of ['a', 'b']) {
           const result = yield* client.fetch('http://pay/', { method: 'POST', body, timeoutMs: 60_000 });
-          client.note('result', result.status === 'ok' ? result.response.status : result.status);
+          client.log('result', { status: result.status === 'ok' ? result.response.status : result.status });
         }
       },
-      check({ services: { pay }, notes }) {
-        const [results, atMs] = [notes.map(({ data }) => data), notes.map(({ ns }) => ns / 1e6)];
+      check({ services: { pay }, logs }) {
+        const [results, atMs] = [
+          logs('result').map(({ status }) => status),
+          logs('result').map((each) => each.atMs),
+        ];
         seen = { results, atMs, requests: pay.requests };
         expect(pay.state.charged).toEqual(
           pay.requests.filter((each) => each.handled).map(({ body }) => body),

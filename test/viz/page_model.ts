@@ -29,7 +29,7 @@ export * from '../../viz/panels/search.ts';
 export * from '../../viz/panels/event_table.ts';
 export * from '../../viz/panels/compare.ts';
 export * from '../../viz/model/flags.ts';
-export { formatLogLine } from '../../viz/model/notes.ts';
+export { formatLogLine } from '../../viz/model/logs.ts';
 
 /** Builds the model of an in-memory run. */
 export function modelOf({ info, trace }: RunFile): RunModel {

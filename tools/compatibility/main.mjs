@@ -75,11 +75,10 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
     /** @param {Client} client */
     *setup(client) {
       yield* client.sleep(2000);
-      client.note('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
+      client.log('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
     },
     check(state) {
-      /** @type {{ response?: HttpResponse }} */
-      const { response } = state.notes[0]?.data ?? {};
+      const { response } = state.logs('result').find(({ machine }) => machine === 'c1') ?? {};
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
         return `the response is ${response.status} ${response.body.slice(0, 200)}`;

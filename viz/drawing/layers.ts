@@ -9,7 +9,7 @@ import { drawCuts, drawFlags } from './faults.ts';
 import { drawCone, type Frame } from './frame.ts';
 import { drawBands } from './members.ts';
 import { drawArrows, drawDensity, drawSelectedMessage, drawTraces } from './messages.ts';
-import { drawClientNotes, drawOperationPath, drawOperations } from './operations.ts';
+import { drawLogs, drawOperationPath, drawOperations } from './operations.ts';
 import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
 import { drawServiceEvents } from './service_events.ts';
@@ -27,7 +27,7 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawBands,
   drawRareMarks,
   drawDisk,
-  drawClientNotes,
+  drawLogs,
   drawOperations,
   drawWatches,
   drawCone,

@@ -1,9 +1,9 @@
 /**
  * Draws the client lanes: operations as bars, the selected operation's path through the cluster, and a tick
- * mark for each note that the workload recorded. The data comes from model/operations.ts and model/notes.ts.
+ * mark for each line that the workload logged. The data comes from model/operations.ts and model/logs.ts.
  */
 import { Group } from '../model/messages.ts';
-import { formatLogLine } from '../model/notes.ts';
+import { formatLogLine } from '../model/logs.ts';
 import type { PathStep } from '../model/operation_path.ts';
 import { firstEndingAfter, isWrite, type Operation, Status } from '../model/operations.ts';
 import { type TimeIndex, visitColumns } from '../model/trace.ts';
@@ -305,18 +305,18 @@ const noteColumnWidth = 2;
  * Draws a tick for each note that a workload recorded and each line that a machine logged. For a client that
  * records no operations, these ticks are all that its lane shows.
  */
-export function drawClientNotes(frame: Frame): void {
+export function drawLogs(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;
   for (const row of rows.list) {
-    const notes = model.notes.get(row.lane.id);
-    if (notes === undefined) continue;
+    const lines = model.logs.get(row.lane.id);
+    if (lines === undefined) continue;
     context.fillStyle = alpha(groupColor(palette, Group.client), 0.45);
     const height = Math.min(8, row.height / 2);
     const columns = Math.max(1, Math.ceil(width / noteColumnWidth));
-    visitColumns(notes, window.startNs, window.endNs, columns, (column) => {
+    visitColumns(lines, window.startNs, window.endNs, columns, (column) => {
       context.fillRect(column * noteColumnWidth, noteY(row) - height / 2, 1, height);
     });
-    if (row.lane.kind === 'machine') drawConsole(frame, row, notes);
+    if (row.lane.kind === 'machine') drawConsole(frame, row, lines);
   }
 }
 
@@ -351,7 +351,7 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
 }
 
 /**
- * Returns the y at which a lane's notes or log lines are drawn: above the band for a machine, otherwise at
+ * Returns the y at which a lane's log lines are drawn: above the band for a machine, otherwise at
  * the lane's centre.
  */
 function noteY({ lane, center }: Row): number {

@@ -180,7 +180,7 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const message = pickMessage(frame, x, laneY);
   if (message !== null) return message;
   if (row === undefined) return null;
-  const note = pickNear(frame, frame.model.notes.get(row.lane.id), x);
+  const note = pickNear(frame, frame.model.logs.get(row.lane.id), x);
   if (note !== null || row.lane.kind === 'client') return note;
   return pickRare(frame, row, x, laneY) ?? pickSpan(frame, row, atNs, laneY);
 }

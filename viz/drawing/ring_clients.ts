@@ -1,6 +1,6 @@
 /** Draws the stage's clients: a card with the latest request and its response, or with what a watch received. */
 import { argument } from '../../sim/trace/kinds.ts';
-import { clientNote } from '../model/notes.ts';
+import { parseClientLog } from '../model/logs.ts';
 import {
   fieldsOf,
   firstEndingAfter,
@@ -85,16 +85,16 @@ export interface WatchProgress {
 }
 
 const [watchedRevision, watchedCount] = [argument('watched', 'revision'), argument('watched', 'count')];
-/** A v2 watcher's last event is among its last few notes. */
+/** A v2 watcher's last event is among its last few log lines. */
 const notesSearched = 12;
 
 /** Returns the last change that a client's watch received by `atNs`, or null. */
 export function watchProgress(
-  { rare, notes, trace }: RunModel,
+  { rare, logs, trace }: RunModel,
   lane: number,
   atNs: number,
 ): WatchProgress | null {
-  const [watched, noted] = [rare.get(lane)?.watched, notes.get(lane)].map(
+  const [watched, noted] = [rare.get(lane)?.watched, logs.get(lane)].map(
     (index) => index?.refs.subarray(0, lowerBound(index.timesNs, atNs + 1)) ?? new Int32Array(0),
   ) as [Int32Array, Int32Array];
   const last = watched.findLast((event) => trace.arg(event, watchedCount) > 0);
@@ -107,7 +107,7 @@ export function watchProgress(
     };
   let request: { readonly waitIndex: number; readonly refused: number | null } | undefined;
   for (const event of [...noted.subarray(-notesSearched)].reverse()) {
-    const { topic, data } = clientNote(trace.text(event, 0)) ?? {};
+    const { topic, data } = parseClientLog(trace.text(event, 0)) ?? {};
     if (topic === 'v2-watch-request') request ??= (data ?? undefined) as typeof request;
     const index =
       topic === 'v2-watch-event' ? (data as { event?: { index?: number } } | null)?.event?.index : undefined;

@@ -5,7 +5,7 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { describeGap, describeRole } from '../model/describe_event.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
-import { noteLane } from '../model/notes.ts';
+import { logLane } from '../model/logs.ts';
 import type { Operation } from '../model/operations.ts';
 import { t, tickText } from '../model/text.ts';
 import { yieldToBrowser } from '../model/load_protocol.ts';
@@ -266,7 +266,7 @@ function drawOverlay(
 function selectionMark(frame: Frame): Mark | null {
   const { selected, model } = frame;
   if (selected < 0) return null;
-  const noted = noteLane(model.trace, model.info.lanes, selected);
+  const noted = logLane(model.trace, model.info.lanes, selected);
   const lane = noted < 0 ? (model.trace.lanes[selected] as number) : noted;
   const operation = operationOf(frame);
   const row = (operation && trackOf(frame, operation)) ?? frame.rows.byLane.get(lane);

@@ -10,7 +10,7 @@ import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
 import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';
-import { noteLane } from '../model/notes.ts';
+import { logLane } from '../model/logs.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translated } from '../model/text.ts';
@@ -201,7 +201,7 @@ const causesMax = 4;
 /** Returns the lane of the client that an event is on or that has just caused it, or else 0. */
 function originOf({ trace, info }: RunModel, first: number): number {
   for (let at = first, left = causesMax; at >= 0 && left >= 0; at = trace.causes[at] as number, left--) {
-    const lane = Math.max(trace.lanes[at] as number, noteLane(trace, info.lanes, at));
+    const lane = Math.max(trace.lanes[at] as number, logLane(trace, info.lanes, at));
     if (info.lanes[lane]?.kind === 'client') return lane;
   }
   return 0;

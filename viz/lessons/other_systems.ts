@@ -22,7 +22,7 @@ import {
   laneNameAt,
 } from './lesson.ts';
 
-/** Finds a note from a client's workload, such as `c1 stored true`. */
+/** Finds a line that a client logged, such as `c1 stored {"result":true}`. */
 const noted = (pattern: RegExp): EventFinder => event('note', (run, at) => pattern.test(noteAt(run, at)));
 const noteAt = (run: RunModel, at: number): string => run.trace.text(at, 0);
 const logged = (pattern: RegExp): EventFinder =>
@@ -61,7 +61,7 @@ const sameFault: Lesson = {
         'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out.',
       assert: {
         claim: 'The write from c1 was not acknowledged.',
-        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored false',
+        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":false}',
       },
     },
     {
@@ -85,7 +85,7 @@ const sameFault: Lesson = {
         t`c1 gets its acknowledgement after ${between(run, at, shown)}. No other machine has received x.`,
       assert: {
         claim: 'The write from c1 was acknowledged.',
-        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored true',
+        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":true}',
       },
     },
     {
@@ -110,7 +110,8 @@ const sameFault: Lesson = {
       assert: {
         claim: 'A full resync happened, and c2 did not find x.',
         holds: ({ run, at, shown }) =>
-          count(run, logged(/full resync/), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
+          count(run, logged(/full resync/), at, shown) > 0 &&
+          noteAt(run, shown) === 'c2 found {"result":false}',
       },
     },
   ],
@@ -131,7 +132,7 @@ const zookeeper: Lesson = {
     {
       title: 'One server is lagging',
       waits: 'a write to be acknowledged',
-      when: noted(/^c1 stored true/),
+      when: noted(/^c1 stored \{"result":true/),
       camera: { beforeMs: 100, afterMs: 40 },
       terms: [
         '*ZooKeeper* is a store like etcd, with a consensus protocol of its own. It calls its members servers.',
@@ -148,7 +149,7 @@ const zookeeper: Lesson = {
       assert: {
         claim: 'c2 read after the write from c1 was acknowledged, and did not find x.',
         holds: ({ run, at, shown }) =>
-          count(run, event('invoke'), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
+          count(run, event('invoke'), at, shown) > 0 && noteAt(run, shown) === 'c2 found {"result":false}',
       },
     },
     {
@@ -168,7 +169,7 @@ const zookeeper: Lesson = {
       assert: {
         claim: 'c2 found x, after the network had healed.',
         holds: ({ run, at, shown }) =>
-          count(run, injected('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found true',
+          count(run, injected('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found {"result":true}',
       },
     },
     {

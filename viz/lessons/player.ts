@@ -7,7 +7,7 @@ import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
-import { noteLane } from '../model/notes.ts';
+import { logLane } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { StageSetup, StageStep } from '../panels/stage.ts';
@@ -258,7 +258,7 @@ export class LessonPlayer {
     const focused = this.sessions[this.sessions.length > 1 ? (step.run ?? 0) : 0];
     for (const session of this.sessions) session.select(session === focused ? selected : -1);
     const { trace, info } = scene.run;
-    const noted = noteLane(trace, info.lanes, selected);
+    const noted = logLane(trace, info.lanes, selected);
     const lane = noted < 0 ? (trace.lanes[selected] as number) : noted;
     const row = parts.timeline.rows.list.find((candidate) => candidate.lane.id === lane);
     if (row !== undefined && focused === parts.session) bringIntoView(parts, row.y, row.height);

@@ -1,5 +1,5 @@
 /** Lessons on watches: a v3 watch that resumes after a disconnect, and a v2 watch that cannot. */
-import { clientNote } from '../model/notes.ts';
+import { parseClientLog } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -158,7 +158,7 @@ interface V2WatchNote {
 
 /** Returns the data of the note event `at`, in which a client recorded a v2 watch request or event. */
 function noteAt(run: RunModel, at: number): V2WatchNote {
-  return clientNote(run.trace.text(at, 0))?.data as V2WatchNote;
+  return parseClientLog(run.trace.text(at, 0))?.data as V2WatchNote;
 }
 
 function noted(
@@ -167,7 +167,7 @@ function noted(
   where: (noteAt: V2WatchNote) => boolean = () => true,
 ): EventFinder {
   return event('note', (run, at) => {
-    const note = clientNote(run.trace.text(at, 0));
+    const note = parseClientLog(run.trace.text(at, 0));
     return note?.client === client && note.topic === topic && where(note.data as V2WatchNote);
   });
 }

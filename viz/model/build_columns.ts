@@ -9,7 +9,7 @@ import { diskWork } from './disk.ts';
 import { appliedFaults, cutSpans, flagEvents } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
 import { messageTable, trafficByLane } from './messages.ts';
-import { clientNotes } from './notes.ts';
+import { logsByLane } from './logs.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
@@ -79,7 +79,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     traffic,
     syncs: diskWork(trace, durationNs),
     flagged,
-    notes: clientNotes(trace, info.lanes),
+    logs: logsByLane(trace, info.lanes),
     cuts: cutSpans(appliedFaults(trace), info.lanes, durationNs),
     rare,
     byKind: byKindOf(trace),

@@ -15,7 +15,7 @@ import {
 import { isEtcdMember } from './lanes.ts';
 import { type GapSpan, Role, type RoleSpan, spanAt } from './members.ts';
 import { describeMessageRow, isOwn, typeOf } from './messages.ts';
-import { clientNote, describeNote, formatLogLine } from './notes.ts';
+import { parseClientLog, describeClientLog, formatLogLine } from './logs.ts';
 import { isSuccessfulGet, fieldsOf, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
 import { eventsOf } from './trace.ts';
@@ -187,8 +187,8 @@ function describeOtherEvent(model: RunModel, event: number, lane: string): strin
     case Kind.violation:
     case Kind.sometimes:
     case Kind.note: {
-      const noted = trace.kinds[event] === Kind.note ? clientNote(trace.text(event, 0)) : null;
-      if (noted !== null) return describeNote(noted);
+      const noted = trace.kinds[event] === Kind.note ? parseClientLog(trace.text(event, 0)) : null;
+      if (noted !== null) return describeClientLog(noted);
       const flag = model.flags.find((candidate) => candidate.events.includes(event));
       const head = {
         fault: t`fault`,

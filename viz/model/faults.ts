@@ -4,7 +4,7 @@
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { clientNote } from './notes.ts';
+import { parseClientLog } from './logs.ts';
 import { fieldsOf } from './operations.ts';
 import { eventsOf, type TraceView } from './trace.ts';
 import { isMachine } from './lanes.ts';
@@ -12,12 +12,12 @@ import type { Lane } from '../../sim/base/lane.ts';
 import type { NameOf } from '../../sim/faults/fault.ts';
 
 /**
- * Returns the events that get a flag: faults, violations, goals and notes. Clients' notes go on their own
+ * Returns the events that get a flag: faults, violations, goals and notes. Clients' logs go on their own
  * lanes instead.
  */
 export function flagEvents(trace: TraceView): Int32Array {
   return eventsOf(trace, 'fault', 'violation', 'sometimes', 'note').filter(
-    (event) => trace.kinds[event] !== Kind.note || clientNote(trace.text(event, 0)) === null,
+    (event) => trace.kinds[event] !== Kind.note || parseClientLog(trace.text(event, 0)) === null,
   );
 }
 

@@ -31,10 +31,10 @@ export interface RunColumns {
   /** The events that have a flag on the fault lane. */
   readonly flagged: Int32Array;
   /**
-   * The notes and log lines to draw on each lane, by lane id. They come from clients, and from machines that
+   * The log lines to draw on each lane, by lane id. They come from clients, and from machines that
    * have no Raft role.
    */
-  readonly notes: ReadonlyMap<number, TimeIndex>;
+  readonly logs: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;
   readonly byKind: Groups;

@@ -21,7 +21,7 @@ import {
 import { appliedFaults, clockAt, isAccurate } from '../model/faults.ts';
 import { memberStateAt, Role } from '../model/members.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';
-import { noteLane } from '../model/notes.ts';
+import { logLane } from '../model/logs.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
 import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
@@ -39,7 +39,7 @@ export function eventPanel(session: Session, go: (event: number) => void, inside
   const { model, selected: event } = session;
   const { trace } = model;
   const operation = operationOf(session, event);
-  const noted = noteLane(trace, model.info.lanes, event);
+  const noted = logLane(trace, model.info.lanes, event);
   // For an operation, leave any violation out of the description, because the operation's own section shows
   // it below.
   const description =

@@ -109,6 +109,14 @@ export function copyData(data: unknown, place = 'a message', depth = 0): unknown
   );
 }
 
+/** Copies the fields of a `client.log` call. Throws ProgramError unless they are an object of plain data. */
+export function copyLogFields(fields: unknown): object | undefined {
+  if (fields === undefined) return undefined;
+  const copy = copyData(fields, 'the fields of client.log()');
+  if (copy !== null && Object.getPrototypeOf(copy) === Object.prototype) return copy;
+  throw new ProgramError('the fields of client.log(): expected an object, such as { value }');
+}
+
 const numberBytes = 8;
 
 /** Estimates the serialized size. */

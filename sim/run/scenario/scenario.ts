@@ -10,7 +10,7 @@ import type { LinkParameters } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
 import type { Client } from '../workload/clients.ts';
 import type { InputArbitrary } from '../workload/input.ts';
-import type { ClientNote, LogRecord } from '../world/logs.ts';
+import type { LogRecord } from '../world/logs.ts';
 import type { AnyService, Finding, Service } from './service.ts';
 import type { WorkloadProgram } from '../workload/workload_program.ts';
 import type { ProcessExit, Shutdown } from '../world/world.ts';
@@ -123,8 +123,8 @@ export interface Scenario<
     Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
   >;
   /**
-   * Coverage goals by name: situations that some seed should reach. A predicate is evaluated after every event
-   * once all services are up, and once more at the end. A goal that is `'reported'` has no predicate:
+   * Coverage goals by name: situations that some seed should reach. A predicate is evaluated after every
+   * event once all services are up, and once more at the end. A goal that is `'reported'` has no predicate:
    * `nemesis.reached(name)` or a service marks it.
    */
   readonly sometimes?: Readonly<Record<string, Callback<RunState<Of, Input>, boolean> | 'reported'>>;
@@ -177,10 +177,14 @@ export interface Liveness<Of extends Machines = Machines, Input = unknown> {
   holds(this: void, state: RunState<Of, Input>): boolean | string;
 }
 
-/** The record of a run's workload. */
+/** The logs and the progress of the workload. */
 export interface WorkloadRecord {
-  /** In the order in which they were recorded. */
-  readonly notes: readonly ClientNote[];
+  /**
+   * Returns the lines of programs and clients whose message starts with `topic`. Colours, timestamps, levels
+   * and `[prefixes]` are skipped, and the message of a JSON line is its `msg`, `message` or `event`. Without
+   * a topic, returns all lines.
+   */
+  readonly logs: (topic?: string) => LogRecord[];
   /** The number of workload clients. */
   readonly clients: number;
   /** When all faults were healed. Infinity until then. */
@@ -200,12 +204,6 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
   readonly isFinal: boolean;
   /** The state that each service exposes, by its name in `machines`. */
   readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
-  /**
-   * Returns the log lines whose message starts with `topic`. Colours, timestamps, levels and `[prefixes]` are
-   * skipped, and the message of a JSON line is its `msg`, `message` or `event`. Without a topic, returns all
-   * lines.
-   */
-  readonly logs: (topic?: string) => LogRecord[];
   /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */
   readonly file: (machine: string, path: string) => string | null;
   /** The processes that exited by themselves. */

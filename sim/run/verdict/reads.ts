@@ -61,6 +61,7 @@ export class Reads {
         source,
         isEmpty,
         ...(hint && { hint }),
+        ...(topic !== undefined && hasClientLines(world, topic) && { hasClientLines: true }),
         ...(!hasData && topic !== undefined && explainEmptyTopic(world, topic)),
       })),
     );
@@ -117,10 +118,10 @@ class PropertyReads {
       this.pending.length = 0;
       const { expectedEmpty, uniqueLengths } = watchAssertions();
       const result = property((this.view ??= this.viewOf(state)));
-      // A property that returns checker reports may use `notes` only for violations, so empty notes are
-      // normal.
+      // A property that returns checker reports may select its violations from the whole log, so an empty
+      // log is normal.
       const hasReports = [result].flat().some(isReport);
-      // What `unique` was given shows whether a selection found anything, such as one topic of the notes.
+      // What `unique` was given shows whether a selection found anything, such as a filter of `logs()`.
       const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
       const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
       if (isOnlyUnique && this.pending.length === 0)
@@ -132,7 +133,7 @@ class PropertyReads {
         const parts = partsOf(value);
         const isEmpty = parts.every(isEmptyData);
         const isExpected = [value, ...parts].some((each) => expectedEmpty.includes(each));
-        if (isEmpty && (isExpected || (hasReports && source === 'notes'))) continue;
+        if (isEmpty && (isExpected || (hasReports && topic === ''))) continue;
         if (selectedNothing && !isEmpty) this.count(source, { isEmpty: true, hint: nothingSelected(source) });
         else this.count(source, { isEmpty, topic });
       }
@@ -154,7 +155,8 @@ class PropertyReads {
     const services = viewOf(state.services, (name, service) => this.serviceView(name, service));
     const replaced: Partial<RunState> = {
       services,
-      logs: (topic) => this.record(callText('logs', [topic]), state.logs(topic), { topic: topic ?? '' }),
+      logs: (topic) =>
+        this.record(callText('logs', [topic]), state.logs(topic), { topic: topic ?? '', isMixed: !topic }),
       file: (...args) => {
         const text = state.file(...args);
         this.record(callText('file', args), text ?? '');
@@ -167,9 +169,7 @@ class PropertyReads {
       state,
       (key, value) =>
         Reflect.get(replaced, key) ??
-        (typeof value === 'object' && key !== 'input' && key !== 'summary'
-          ? this.record(key, value, { isMixed: key === 'notes' })
-          : value),
+        (typeof value === 'object' && key !== 'input' && key !== 'summary' ? this.record(key, value) : value),
     );
   }
 
@@ -194,6 +194,13 @@ class PropertyReads {
         : this.record(`${source}.${key}`, value),
     );
   }
+}
+
+function hasClientLines({ lanes, logs }: World, topic: string): boolean {
+  const clients = new Set(lanes.filter(({ kind }) => kind === 'client').map(({ name }) => name));
+  // Not by the records, because a logged field named `machine` replaces theirs.
+  const events = new Set(logs.eventsOf(topic));
+  return logs.lines.some(({ event, machine }) => events.has(event) && clients.has(machine));
 }
 
 /** A state such as `{ orders: [] }` is empty if its fields are. Any other value is its own only part. */
@@ -221,7 +228,7 @@ function callText(name: string, args: readonly unknown[]): string {
 
 const noStateRead = msg(
   'reads/no-state',
-  "it read no logs, notes, files or services. A property cannot see a program's module variables, because each machine has its own",
+  "it read no logs, files or services. A property cannot see a program's module variables, because each machine has its own",
 );
 
 function nothingSelected(source: string): StructuredMessage {

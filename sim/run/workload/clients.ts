@@ -24,7 +24,7 @@ import {
   type ScriptWait,
   wakeDelayNs,
 } from '../../world/script.ts';
-import { copyData, ProgramError, transmit } from '../machines/datagrams.ts';
+import { copyData, copyLogFields, ProgramError, transmit } from '../machines/datagrams.ts';
 import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts';
 import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
@@ -56,8 +56,8 @@ export interface Client {
   readonly fetch: (url: string, options?: FetchOptions) => Script<RequestResult<HttpResponse>>;
   /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   readonly sleep: (ms: number) => Script;
-  /** Records plain data for the scenario's checks. */
-  readonly note: (topic: string, data: unknown) => void;
+  /** Logs a line with an object of plain data as its fields. Properties read it with `logs(topic)`. */
+  readonly log: (topic: string, fields?: object) => void;
 }
 
 /** Options of `client.request`. */
@@ -333,8 +333,8 @@ export class ScriptClients implements ClientPool<Client> {
         return perform({ kind: 'operation', input, options, send });
       },
       sleep,
-      note: (topic, data) =>
-        world.addClientNote(number, topic, copyData(data, 'a note'), this.machines[number - 1]?.cause),
+      log: (topic, fields) =>
+        world.addClientLog(number, topic, copyLogFields(fields), this.machines[number - 1]?.cause),
     };
   }
 

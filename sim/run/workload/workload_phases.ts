@@ -49,8 +49,8 @@ interface PhaseRun {
 export class WorkloadPhases {
   /** See `RunInfo.unscriptedOperations`. */
   readonly operations: number[] = [];
-  /** The number of `client.note` records that these phases made. */
-  noteCount = 0;
+  /** The number of `client.log` calls that these phases made. */
+  logCount = 0;
   hasSetupFailed = false;
   private readonly world: World;
   private readonly clients: ClientPool<unknown>;
@@ -90,7 +90,7 @@ export class WorkloadPhases {
     const { world } = this;
     const script = this.scripts[phase];
     if (script === undefined) return null;
-    const before = { events: world.trace.length, notes: world.notes.length, found: world.violations.length };
+    const before = { events: world.trace.length, logs: world.clientLogCount, found: world.violations.length };
     const running = new Set(Array.from({ length: world.sizes.clients }, (_, i) => i + 1));
     const names = (): string[] => [...running].map((number) => `c${number}`);
     world.declare(property);
@@ -104,7 +104,7 @@ export class WorkloadPhases {
         .find(({ id, fields }) => id === noFailure.id && names().includes(fields['machine'] as string));
     const conclude = (): boolean => {
       const unanswered = this.collectOperations(phase, before.events);
-      this.noteCount += world.notes.length - before.notes;
+      this.logCount += world.clientLogCount - before.logs;
       const failure = findFailure();
       if (failure !== undefined) {
         const { messageId, fields, message, location, details, evidence } = failure;

@@ -143,8 +143,8 @@ export class ProgramClient {
     else host.setTimer(Math.max(ms * nsPerMs, delayNsMin), then);
   }
 
-  note(topic: string, data: unknown): void {
-    this.link.client.note(topic, data);
+  log(topic: string, fields?: object): void {
+    this.link.client.log(topic, fields);
   }
 
   /** Ends the phase, as soon as no operation is pending. */

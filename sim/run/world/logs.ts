@@ -17,18 +17,6 @@ export interface LogRecord {
   readonly [field: string]: any;
 }
 
-/** What a workload recorded with `client.note(topic, data)`. */
-export interface ClientNote {
-  /** The client's number, starting at 1. */
-  readonly client: number;
-  /** The virtual time of the call, in nanoseconds. */
-  readonly ns: number;
-  /** The first argument of `note`. */
-  readonly topic: string;
-  /** The second argument of `note`. */
-  readonly data: unknown;
-}
-
 /** A line as it was logged. */
 export interface LogLine {
   readonly machine: string;
@@ -39,6 +27,8 @@ export interface LogLine {
   readonly text: string;
   /** The JSON of the logged object. Without it, the fields are parsed from `text`. */
   readonly fields?: string | undefined;
+  /** The fields of a `client.log` call. They need no parsing, and keep what JSON loses, such as Infinity. */
+  readonly data?: object;
 }
 
 /** An object that is printed over more lines than this has no fields. */
@@ -97,13 +87,16 @@ export class Logs {
   private entryAt(at: number): LogEntry & { readonly record: LogRecord } {
     const known = this.entries[at];
     if (known !== undefined) return known;
-    const { machine, process, atNs, text, fields } = this.lines[at] as LogLine;
+    const { machine, process, atNs, text, fields, data } = this.lines[at] as LogLine;
     const following = (): string[] => {
       const next = this.lines.slice(at + 1, at + 1 + continuationsMax);
       const end = next.findIndex((line) => line.machine !== machine || line.atNs !== atNs);
       return next.slice(0, end < 0 ? next.length : end).map((line) => line.text);
     };
-    const entry = parseLogLine(text, fields, following);
+    const entry =
+      data === undefined
+        ? parseLogLine(text, fields, following)
+        : { fields: data as LogEntry['fields'], headings: [text], message: text };
     const record = {
       machine,
       ...(process !== undefined && { process }),

@@ -34,7 +34,7 @@ import {
   wakeDelayNs,
 } from '../../world/script.ts';
 import { Scheduler } from '../../world/time.ts';
-import { type ClientNote, Logs } from './logs.ts';
+import { Logs } from './logs.ts';
 import type { Recorder } from './recorder.ts';
 
 /** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
@@ -149,8 +149,11 @@ export class World implements Topology {
   readonly routes: Endpoint[] = [];
   /** @internal */
   readonly logs = new Logs();
-  /** @internal */
-  readonly notes: ClientNote[] = [];
+  /**
+   * The number of `client.log` calls.
+   * @internal
+   */
+  clientLogCount = 0;
   /** @internal */
   readonly exits: ProcessExit[] = [];
   /** @internal */
@@ -396,25 +399,26 @@ export class World implements Topology {
   }
 
   /**
-   * Records a client's `note`.
+   * Records a `client.log` call. The caller must not change `data` afterwards. In the trace it is an
+   * annotation such as `c1 gone {"key":"a"}`, which the viewer draws as a tick on the client's lane.
    * @internal
    */
-  addClientNote(client: number, topic: string, data: unknown, cause = -1): void {
-    const ns = this.scheduler.nowNs;
-    this.notes.push({ client, ns, topic, data });
-    const text = `${topic} ${JSON.stringify(data)}`;
+  addClientLog(client: number, topic: string, data?: object, cause = -1): void {
+    const json = JSON.stringify(data ?? null);
+    this.clientLogCount++;
     this.logs.add({
       machine: `c${client}`,
-      atNs: ns,
-      text,
-      event: this.addEvent('note', `c${client} ${text}`, cause),
+      atNs: this.scheduler.nowNs,
+      text: data === undefined ? topic : `${topic} ${json}`,
+      data: data ?? {},
+      event: this.addEvent('note', `c${client} ${topic} ${json}`, cause),
     });
   }
 
   /**
-   * Reports something that a service did and that could explain a failure, such as `lease 7 expired`. `machine`
-   * is a machine's number. The event appears in the failure's explanation, and never changes the run or its
-   * digest.
+   * Reports something that a service did and that could explain a failure, such as `lease 7 expired`.
+   * `machine` is a machine's number. The event appears in the failure's explanation, and never changes the
+   * run or its digest.
    */
   addServiceEvent(machine: number, description: string | StructuredMessage): void {
     this.recorder?.addServiceEvent(

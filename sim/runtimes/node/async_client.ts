@@ -24,7 +24,7 @@ export type OperationSignal = typeof globalThis extends { AbortSignal: { prototy
  *   }
  * }
  */
-export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'random' | 'note'> {
+export interface AsyncClient<Input = unknown> extends Pick<Client, 'number' | 'random' | 'log'> {
   /** The value that this run drew from the scenario's `input`, or undefined if it has none. */
   readonly input: Input;
   /**

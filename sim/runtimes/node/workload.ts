@@ -106,7 +106,7 @@ export interface WorkloadCalls {
   ): void;
   complete(operation: CallbackId, ...outcome: Parameters<PendingOperation['complete']>): void;
   sleep(phase: WorkloadPhase, ms: number, then: CallbackId): void;
-  note(phase: WorkloadPhase, topic: string, data: unknown): void;
+  log(phase: WorkloadPhase, topic: string, fields: object | undefined): void;
   finish(phase: WorkloadPhase): void;
   /** Aborts the run with a UsageError. */
   rejectUsage(message: string): void;
@@ -152,7 +152,7 @@ class WorkloadProcess {
         ),
       complete: (operation, ...outcome) => pending.get(operation)?.(...outcome),
       sleep: (phase, ms, then) => clients.get(phase)?.sleep(ms, () => process.invoke(then)),
-      note: (phase, topic, data) => clients.get(phase)?.note(topic, data),
+      log: (phase, topic, fields) => clients.get(phase)?.log(topic, fields),
       finish: (phase) => clients.get(phase)?.finish(),
       rejectUsage(message) {
         throw new UsageError(message);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { bytes } from '../../../core/client/keys.ts';
 import { done, failure } from '../../../core/client/recipes/attempt.ts';
 import { recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
@@ -20,7 +21,7 @@ function quiet(over: Partial<EtcdScenario>): EtcdScenario {
     *workload(client) {
       for (let i = 0; i < 3; i++) {
         yield* client.sleep(100);
-        client.note('here', i);
+        client.log('here', { i });
       }
     },
     *nemesis(nemesis) {
@@ -46,22 +47,51 @@ describe('a scenario’s custom checks', () => {
     const own = verdict.checks.filter(({ id }) => id === 'none' || id === 'all');
     expect(own.map(({ status }) => status)).toEqual(['violated', 'passed']);
     expect(verdict.violations).toMatchObject([{ id: 'none', message: 'a client was present', atNs: 5 }]);
-    const { notes, clients, woundDown } = seen as unknown as WorkloadRecord;
+    const { logs, clients, woundDown } = seen as unknown as WorkloadRecord;
     expect([clients, woundDown]).toEqual([2, false]);
-    expect(notes.map(({ client, data }) => [client, data])).toEqual([
-      [1, 0],
-      [2, 0],
-      [1, 1],
-      [2, 1],
-      [1, 2],
-      [2, 2],
+    expect(logs('here').map(({ machine, i }) => [machine, i])).toEqual([
+      ['c1', 0],
+      ['c2', 0],
+      ['c1', 1],
+      ['c2', 1],
+      ['c1', 2],
+      ['c2', 2],
     ]);
+  });
+
+  it('see the fields as they were logged, and the exact time', () => {
+    let seen: WorkloadRecord | null = null;
+    const scenario = quiet({
+      clients: 1,
+      *workload(client) {
+        yield* client.sleep(1234.567891);
+        const fields = { untilNs: Infinity, nowNs: yield* client.etcd.now(), items: [1] };
+        client.log('held', fields);
+        client.log('held again');
+        fields.items.push(2);
+      },
+      check: (observed) => void (seen = observed),
+    });
+    runScenario({ scenario, seed: '1' });
+    const [line, ...others] = clientLogs(seen as unknown as WorkloadRecord, 'held');
+    expect(others).toEqual([]);
+    expect(line?.data).toEqual({ untilNs: Infinity, nowNs: line?.ns, items: [1] });
+  });
+
+  it('cannot be given fields that are not an object', () => {
+    const scenario = quiet({
+      *workload(client) {
+        yield* client.sleep(1);
+        client.log('items', [1]);
+      },
+    });
+    expect(() => runScenario({ scenario, seed: '1' })).toThrow('client.log(): expected an object');
   });
 
   it('can define coverage goals over client records', () => {
     const sometimes: EtcdScenario['sometimes'] = {
-      'six notes': ({ notes }) => notes.length === 6,
-      'seven notes': ({ notes }) => notes.length === 7,
+      'six lines': ({ logs }) => logs('here').length === 6,
+      'seven lines': ({ logs }) => logs('here').length === 7,
     };
     const { info } = runScenario({ scenario: quiet({ sometimes }), seed: '1' });
     expect(info.sometimes.map(({ reached }) => reached)).toEqual([true, false]);
@@ -75,7 +105,7 @@ describe('a scenario’s custom checks', () => {
         *workload(client) {
           while (!client.over) yield* client.sleep(100);
           yield* client.sleep(2000);
-          client.note('end', null);
+          client.log('end');
         },
         check: (observed) => {
           seen = observed;
@@ -86,10 +116,10 @@ describe('a scenario’s custom checks', () => {
       return seen as unknown as WorkloadRecord;
     };
     const enough = ends(5000);
-    expect([enough.woundDown, enough.notes.length]).toEqual([true, 2]);
-    expect(enough.notes.every(({ ns }) => ns > enough.healedNs)).toBe(true);
+    expect([enough.woundDown, enough.logs('end').length]).toEqual([true, 2]);
+    expect(enough.logs('end').every(({ atMs }) => atMs * 1e6 > enough.healedNs)).toBe(true);
     const short = ends(500);
-    expect([short.woundDown, short.notes.length]).toEqual([false, 0]);
+    expect([short.woundDown, short.logs('end').length]).toEqual([false, 0]);
   });
 
   it('give a replay the same verdict as the original run', () => {

@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { registerModel } from '../../../sim/api/checkers.ts';
 import { etcd, node, nodeWorkload, replay, run, type Scenario, shrink } from '../../../sim/api/library.ts';
-import type { ClientNote } from '../../../sim/run/world/logs.ts';
+import { type ClientLog, clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { project } from './project.ts';
 import { itLong } from '../../runs.ts';
 
@@ -24,23 +24,23 @@ const prelude = `const { once } = require('events'), { json } = require('stream/
 /** Runs the module on one client, by default without faults. */
 function runClients(module: string, fields: Scenario = {}) {
   const folder = project({ 'store.cjs': store, 'clients.cjs': `${prelude}\n${module}` });
-  const notes: ClientNote[] = [];
+  const lines: ClientLog[] = [];
   const result = run({
     machines: { store: node(join(folder, 'store.cjs')) },
     workload: nodeWorkload(join(folder, 'clients.cjs'), { env: { NAME: 'given' } }),
     clients: 1,
     durationMs: 3000,
     nemesis: { faults: [] },
-    check: (state) => void notes.splice(0, Infinity, ...state.notes),
+    check: (state) => void lines.splice(0, Infinity, ...clientLogs(state)),
     ...fields,
   });
-  return { result, violations: result.violations, notes, data: notes.map(({ data }) => data) };
+  return { result, violations: result.violations, lines, data: lines.map(({ data }) => data) };
 }
 
 it('every phase gets the generated input', () => {
   const { data } = runClients(
-    `const note = async (client) => void client.note('input', client.input);
-    module.exports = { default: note, setup: note, finalReads: note };`,
+    `const log = async (client) => void client.log('input', client.input);
+    module.exports = { default: log, setup: log, finalReads: log };`,
     { input: fc.constant({ items: [1, 2] }) } as Scenario,
   );
   expect(data).toEqual([{ items: [1, 2] }, { items: [1, 2] }, { items: [1, 2] }]);
@@ -57,18 +57,18 @@ const killAt = (ms: number): Scenario => ({
 it('an operation is ok, refused, or unknown after an error or a timeout', () => {
   const { result, data } = runClients(`module.exports = async (client) => {
     let signal;
-    client.note('result', await write(client, 1));
-    client.note('result', await client.operation('a', async () => client.refused));
-    client.note('result', await client.operation('b', async () => { throw new Error('lost'); }));
-    client.note('result', await client.operation('c', (s) => ((signal = s), get('/hang')), { timeoutMs: 50 }));
-    client.note('seen', [signal.aborted, process.env.NAME]);
+    client.log('result', await write(client, 1));
+    client.log('result', await client.operation('a', async () => client.refused));
+    client.log('result', await client.operation('b', async () => { throw new Error('lost'); }));
+    client.log('result', await client.operation('c', (s) => ((signal = s), get('/hang')), { timeoutMs: 50 }));
+    client.log('seen', { seen: [signal.aborted, process.env.NAME] });
   };`);
   expect(data).toEqual([
     { status: 'ok', response: 1 },
     { status: 'refused' },
     { status: 'unknown' },
     { status: 'unknown' },
-    [true, 'given'],
+    { seen: [true, 'given'] },
   ]);
   // The HTTP requests inside the operations are not counted again.
   expect(result).toMatchObject({ violations: [], summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
@@ -79,7 +79,7 @@ it('overlapping operations are linearizable, and replay exactly', () => {
     `module.exports = async (client) => {
       for (let i = 0; i < 3; i++) await Promise.all([write(client, client.random.below(1e6)), read(client)]);
     };`,
-    { clients: 2, model: registerModel() },
+    { clients: 2, model: registerModel(), check: () => true },
   );
   expect(result).toMatchObject({ passed: true, summary: { operations: { ok: 12 } } });
   expect(replay(result).differences).toEqual([]);
@@ -101,21 +101,28 @@ itLong('the model finds a lost write, and the shrinker removes the other operati
 });
 
 it('a client keeps its process from the setup to the final reads, and its workload stops in between', () => {
-  const { violations, notes } = runClients(
+  const { violations, lines } = runClients(
     `let writes = 0;
-    exports.setup = async (client) => { await client.sleep(300); await write(client, ++writes); client.note('setup', 0); };
+    exports.setup = async (client) => { await client.sleep(300); await write(client, ++writes); client.log('setup'); };
     exports.default = async (client) => {
-      client.note('workload', writes);
+      client.log('workload', { writes });
       for (;;) { await write(client, 7); writes++; await client.sleep(1000); }
     };
-    exports.finalReads = async (client) => client.note('final', [writes, await read(client)]);`,
+    exports.finalReads = async (client) => client.log('final', { writes, read: await read(client) });`,
     { clients: 2 },
   );
   const seven = { status: 'ok', response: 7 };
   expect(violations).toEqual([]);
-  expect(notes.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([0, 1, [5, seven]]);
-  expect(notes.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([0, [4, seven]]);
-  expect(notes[0]?.topic).toBe('setup');
+  expect(lines.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([
+    {},
+    { writes: 1 },
+    { writes: 5, read: seven },
+  ]);
+  expect(lines.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([
+    { writes: 0 },
+    { writes: 4, read: seven },
+  ]);
+  expect(lines[0]?.topic).toBe('setup');
 });
 
 it('a workload sees `over`, and can use `windDownMs` to finish', () => {
@@ -132,19 +139,19 @@ it('a workload sees `over`, and can use `windDownMs` to finish', () => {
 it('the default nemesis leaves the processes of the clients alone', () => {
   const { result, data } = runClients(
     `module.exports = async (client) => {
-      client.note('start', 0);
+      client.log('start');
       for (;;) { await read(client); await client.sleep(2000); }
     };`,
     { nemesis: { faults: ['crash', 'kill', 'pause'] }, durationMs: 20_000 },
   );
   expect(result.faultSchedule.length).toBeGreaterThan(4);
   expect(result.faultSchedule.filter((fault) => 'member' in fault && fault.member !== 1)).toEqual([]);
-  expect(data).toEqual([0]);
+  expect(data).toEqual([{}]);
 });
 
 it('it runs against etcd, in place of the built-in clients', () => {
   const { violations, data } = runClients(
-    `module.exports = async (client) => client.note('version', await client.operation('version', () =>
+    `module.exports = async (client) => client.log('version', await client.operation('version', () =>
       once(require('http').get('http://etcd:2379/version'), 'response').then(([r]) => r.statusCode)));`,
     { machines: { etcd: etcd() } },
   );
@@ -218,9 +225,9 @@ describe('a workload that tests nothing fails', () => {
     expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
   });
 
-  it('if it only records notes, which no property reads', () => {
+  it('if it only logs, and no property reads the lines', () => {
     const { violations } = runClients(
-      `module.exports = async (client) => client.note('got', await get('/'));`,
+      `module.exports = async (client) => client.log('got', { body: await get('/') });`,
       { check: undefined } as never,
     );
     expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);

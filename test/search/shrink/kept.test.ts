@@ -52,15 +52,18 @@ const asyncClient = `const { once } = require('events'), { text } = require('str
   };`;
 
 describe('a workload that expects no refusal', () => {
-  const noting = readingBack((client) => client.note('stale', true));
+  const logging = readingBack((client) => client.log('stale'));
   it.each<[string, () => Scenario]>([
     ['a script that throws', () => ({ workload: readingBack(() => expect.unreachable('stale')) })],
     [
       'a program that throws',
       () => ({ workload: nodeWorkload(join(project({ 'c.cjs': asyncClient }), 'c.cjs')) }),
     ],
-    ['a check of its notes', () => ({ workload: noting, check: ({ notes }) => notes.length === 0 })],
-    ['an invariant', () => ({ workload: noting, always: { fresh: ({ notes }) => notes.length === 0 } })],
+    ['a check of its logs', () => ({ workload: logging, check: ({ logs }) => logs('stale').length === 0 })],
+    [
+      'an invariant',
+      () => ({ workload: logging, always: { fresh: ({ logs }) => logs('stale').length === 0 } }),
+    ],
   ])('keeps the write that is lost: %s', (_, fields) => {
     const given = { ...base, ...fields() };
     const { file, kept } = shrunk({ ...given, machines: { store: register(3) } });

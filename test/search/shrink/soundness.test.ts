@@ -73,11 +73,11 @@ const lacksProgress: Record<string, Scenario> = {
     *workload(client: Client) {
       for (let i = 0; i < 20; i++) {
         const { status } = yield* client.request(1, 'ping', { timeoutMs: 100 });
-        if (status === 'ok') client.note('ok', i);
+        if (status === 'ok') client.log('ok', { i });
         yield* client.sleep(500);
       }
     },
-    check: ({ notes }) => notes.length > 14,
+    check: ({ logs }) => logs('ok').length > 14,
   },
 };
 

@@ -42,13 +42,14 @@ export const alwaysFailing: EtcdScenario = {
     for (let written = 1; ; written++) {
       yield* client.sleep(100);
       const put = yield* client.put('a', String(written));
-      if (put.status === 'ok') client.note('written', written);
+      if (put.status === 'ok') client.log('written', { written });
     }
   },
   *nemesis() {},
-  check: ({ notes }) => {
-    const third = notes.find(({ data }) => typeof data === 'number' && data >= 3);
-    const violations = third === undefined ? [] : [{ ...verbatim('a third write'), atNs: third.ns }];
+  check: ({ logs }) => {
+    const third = logs('written').find(({ written }) => written >= 3);
+    const violations =
+      third === undefined ? [] : [{ ...verbatim('a third write'), atNs: Math.round(third.atMs * 1e6) }];
     return [{ id: 'never three', guarantee: 'None; a test.', violations }];
   },
 };

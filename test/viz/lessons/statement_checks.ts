@@ -1309,15 +1309,15 @@ const redis: StatementChecks[] = [
       w.during(`${lastPartitioned(w).slice(0, 2)} log`, new RegExp(`full resync from ${w.leader()}`)),
     ],
     'x is lost, although the write from c1 was acknowledged.': (w) => [
-      w.before('note', /^c1 stored true/),
-      w.is(w.shown, 'note', /^c2 found false/),
+      w.before('note', /^c1 stored \{"result":true/),
+      w.is(w.shown, 'note', /^c2 found \{"result":false/),
     ],
   },
   {
     'Neither system has x.': (w) =>
-      [0, 1].map((run) => w.other(run, 'boot').after('note', /^c2 found false/)),
+      [0, 1].map((run) => w.other(run, 'boot').after('note', /^c2 found \{"result":false/)),
     'etcd never acknowledged the write, but Redis did.': (w) =>
-      [0, 1].map((run) => w.other(run, 'boot').after('note', /^c1 stored true/)).join() === '0,1',
+      [0, 1].map((run) => w.other(run, 'boot').after('note', /^c1 stored \{"result":true/)).join() === '0,1',
     '“npx detcd compare failover” measures this for every system.': general,
   },
 ];
@@ -1351,7 +1351,7 @@ const zookeeper: StatementChecks[] = [
       w.next(`${w.via(w.at)} deliver from=${w.leader()}`) < w.next('c2 return'),
       w.ms(w.next('fault', heal)) < 10,
     ],
-    'Then the read finds x.': (w) => w.is(w.shown, 'note', /^c2 found true/),
+    'Then the read finds x.': (w) => w.is(w.shown, 'note', /^c2 found \{"result":true/),
   },
   {
     'The second cluster is etcd.': isEtcd,
@@ -1372,7 +1372,7 @@ const zookeeper: StatementChecks[] = [
 ];
 
 const statusOf = (w: RunQuery): RegExp =>
-  new RegExp(`"status", "startTs": ${w.text(w.at).split(' ')[2]}\\}.*"result": \\{\\}`);
+  new RegExp(`"status", "startTs": ${noted(w, w.at, 'startTs')}\\}.*"result": \\{\\}`);
 
 const multiraft: StatementChecks[] = [
   {

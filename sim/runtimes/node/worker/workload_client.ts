@@ -4,7 +4,7 @@ import { inspect, types } from 'node:util';
 import { nearName } from '../../../base/near_name.ts';
 import type { RequestOptions, RequestResult, WorkloadPhase } from '../../../run/workload/clients.ts';
 import { refused } from '../../../run/machines/process.ts';
-import { copyData } from '../../../run/machines/datagrams.ts';
+import { copyData, copyLogFields } from '../../../run/machines/datagrams.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
 import { startProgram } from '../loader/program.ts';
@@ -107,7 +107,7 @@ class PhaseRun {
           this.reject(`client.sleep(): expected a number of milliseconds, found ${inspect(ms)}.`);
         return new Promise((resolve) => send.sleep(phase, ms, process.registerOnce<[]>(resolve)));
       },
-      note: (topic, data) => send.note(phase, topic, this.copy(data, 'the data of client.note()')),
+      log: (topic, fields) => send.log(phase, topic, this.copyFields(fields)),
     };
   }
 
@@ -184,6 +184,14 @@ class PhaseRun {
       return copyData(data, place);
     } catch (error) {
       return this.reject((error as Error).message, callSite);
+    }
+  }
+
+  private copyFields(fields: unknown): object | undefined {
+    try {
+      return copyLogFields(fields);
+    } catch (error) {
+      return this.reject((error as Error).message);
     }
   }
 

@@ -57,6 +57,7 @@ import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
 import { Ev, type World } from '../state/world.ts';
+import { copyLogFields } from '../../../run/machines/datagrams.ts';
 
 /** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
 const immediateResultsMax = 100_000;
@@ -599,7 +600,7 @@ export class ClientActor implements ClientPorts {
       },
       v2: (member, request) => this.world.v2.call(number, member, request),
       v2Watch: (member, request) => this.world.v2Watches.begin(number, member, request),
-      note: (topic, data) => this.world.shared.addClientNote(number, topic, data),
+      log: (topic, fields) => this.world.shared.addClientLog(number, topic, copyLogFields(fields)),
       sleep,
       get: (key) => call<string | null>(textRequests.get(key)),
       put: (key, value) => call<null>(textRequests.put(key, value)),

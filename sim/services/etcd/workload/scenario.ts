@@ -118,8 +118,8 @@ export interface WorkloadClient {
    * between.
    */
   v2Watch(member: number, request: V2WatchRequest): V2WatchStart;
-  /** Records plain data under a topic, for the scenario's own checks to read later. */
-  note(topic: string, data: unknown): void;
+  /** Logs a line with an object of plain data as its fields. Properties read it with `logs(topic)`. */
+  log(topic: string, fields?: object): void;
   /** Waits for `ms` milliseconds of virtual time. Call it with `yield*`. */
   sleep(ms: number): Script;
   /** Reads a key. The result's `value` is null if the key does not exist. */

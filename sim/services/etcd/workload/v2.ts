@@ -1,7 +1,6 @@
 /**
  * Lets workloads use etcd's v2 API. Calls run directly on a member's machine, with no network in between.
- * Operations and watches are recorded as client notes, which the v2 checkers read. A client note is a piece
- * of data that a run stores under a topic (see `WorkloadClient.note`).
+ * Operations and watches are recorded in the client's log, which the v2 checkers read.
  */
 import { type ByteString, fromText, toText } from '../../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../../core/limits.ts';
@@ -26,7 +25,7 @@ import { type Script, until } from '../../../world/script.ts';
 import { epochNs } from '../../../world/time.ts';
 
 /**
- * The topics under which `addClientNote` records a v2 operation's invocation and its result. An operation
+ * The topics under which `addClientLog` records a v2 operation's invocation and its result. An operation
  * with no recorded result may have taken effect.
  */
 const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
@@ -38,7 +37,7 @@ const v2Topics = { requested: 'v2-request', responded: 'v2-response' } as const;
 interface V2Host {
   readonly scheduler: { readonly nowNs: number };
   knob(name: 'clientTimeoutMs'): number;
-  readonly shared: { addClientNote(client: number, topic: string, data: unknown): void };
+  readonly shared: { addClientLog(client: number, topic: string, fields: object): void };
 }
 
 /**
@@ -68,7 +67,7 @@ export class V2Calls {
     const { world } = this;
     const callNs = world.scheduler.nowNs;
     const id = ++this.last;
-    world.shared.addClientNote(client, v2Topics.requested, {
+    world.shared.addClientLog(client, v2Topics.requested, {
       id,
       input,
       callNs,
@@ -89,7 +88,7 @@ export class V2Calls {
     outcome: V2Operation['outcome'],
     returnNs = this.world.scheduler.nowNs,
   ): V2Operation['outcome'] {
-    this.world.shared.addClientNote(client, v2Topics.responded, {
+    this.world.shared.addClientLog(client, v2Topics.responded, {
       id,
       outcome,
       returnNs,
@@ -198,7 +197,7 @@ export interface OpenV2Watch {
 }
 
 /**
- * The topics under which `addClientNote` records a v2 watch for the v2 checkers. `skipped` records that the
+ * The topics under which `addClientLog` records a v2 watch for the v2 checkers. `skipped` records that the
  * member installed a snapshot, which makes the watch miss changes. The simulator records it, because a client
  * cannot tell.
  */
@@ -248,14 +247,14 @@ export class V2Watches {
     };
     if (found.kind === 'error') {
       const { code, index } = found.error;
-      this.note(client, 'requested', { ...requested, etcdIndex: index, refused: code });
-      this.note(client, 'ended', { id: requested.id, returnNs: requested.callNs });
+      this.log(client, 'requested', { ...requested, etcdIndex: index, refused: code });
+      this.log(client, 'ended', { id: requested.id, returnNs: requested.callNs });
       return { status: 'refused', error: code, etcdIndex: index };
     }
     const { watcher } = found;
-    this.note(client, 'requested', { ...requested, etcdIndex: watcher.startIndex, refused: null });
+    this.log(client, 'requested', { ...requested, etcdIndex: watcher.startIndex, refused: null });
     const watch = new Listener(this.world, member, requested.id, watcher, (topic, data) => {
-      this.note(client, topic, { id: requested.id, ...data });
+      this.log(client, topic, { id: requested.id, ...data });
       if (topic === 'ended') this.open.delete(watch);
     });
     this.open.add(watch);
@@ -275,22 +274,22 @@ export class V2Watches {
     for (const watch of this.open) if (watch.member === member) watch.skip(index);
   }
 
-  private note(client: number, topic: keyof typeof v2WatchTopics, data: object): void {
-    this.world.shared.addClientNote(client, v2WatchTopics[topic], data);
+  private log(client: number, topic: keyof typeof v2WatchTopics, data: object): void {
+    this.world.shared.addClientLog(client, v2WatchTopics[topic], data);
   }
 }
 
-type RecordNote = (topic: keyof typeof v2WatchTopics, data: object) => void;
+type LogWatch = (topic: keyof typeof v2WatchTopics, data: object) => void;
 
 class Listener implements OpenV2Watch {
   readonly id: number;
   readonly member: number;
   private readonly world: V2Host;
   private readonly watcher: V2Watcher;
-  private readonly record: RecordNote;
+  private readonly record: LogWatch;
   private ended = false;
 
-  constructor(world: V2Host, member: number, id: number, watcher: V2Watcher, record: RecordNote) {
+  constructor(world: V2Host, member: number, id: number, watcher: V2Watcher, record: LogWatch) {
     this.world = world;
     this.id = id;
     this.member = member;

@@ -1,6 +1,6 @@
 /**
- * Parses the notes that workloads record. The trace stores all notes on the fault lane, so this module works
- * out which client's lane should show each one. drawing/operations.ts draws them.
+ * Parses the lines that machines and clients log. The trace stores a `client.log` call as an annotation on
+ * the fault lane, so this module works out which lane shows it. drawing/operations.ts draws them.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import { parseLogLine } from '../../sim/trace/log_formats.ts';
@@ -9,21 +9,20 @@ import { formatValue } from './operations.ts';
 import { plainName, t } from './text.ts';
 import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
-/** A workload's note, such as "c6 v2-watch-cleared {...}". A run may have thousands. */
-interface ClientNote {
+/** A `client.log` call, such as "c6 v2-watch-cleared {...}". A run may have thousands. */
+interface ClientLog {
   /** The client's name. */
   readonly client: string;
   readonly topic: string;
   readonly data: unknown;
 }
 
-const shape = /^(c\d+) ([\w-]+) ([[{"].*|true|false|null|-?[\d.]+)$/s;
+const shape = /^(c\d+) ([\w-]+) (\{.*|null)$/s;
 
 /**
- * Parses the text of a note that a client recorded. Returns null for other notes, such as those of the
- * nemesis.
+ * Parses the text of a `client.log` call. Returns null for other annotations, such as the nemesis's notes.
  */
-export function clientNote(text: string): ClientNote | null {
+export function parseClientLog(text: string): ClientLog | null {
   const [, client, topic, json] = shape.exec(text) ?? [];
   if (client === undefined || topic === undefined || json === undefined) return null;
   try {
@@ -33,11 +32,11 @@ export function clientNote(text: string): ClientNote | null {
   }
 }
 
-/** Indexes the notes and log lines by the lane that shows them. */
-export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyMap<number, TimeIndex> {
+/** Indexes the log lines by the lane that shows them. */
+export function logsByLane(trace: TraceView, lanes: readonly Lane[]): ReadonlyMap<number, TimeIndex> {
   const builders = new Map<number, TimeIndexBuilder>();
   for (const event of eventsOf(trace, 'note', 'log')) {
-    const lane = noteLane(trace, lanes, event);
+    const lane = logLane(trace, lanes, event);
     if (lane < 0) continue;
     const builder = builders.get(lane) ?? new TimeIndexBuilder();
     builders.set(lane, builder);
@@ -46,8 +45,8 @@ export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyM
   return new Map([...builders].map(([lane, builder]) => [lane, builder.finish()]));
 }
 
-/** The lane that shows this note or log line; -1 for every other event. */
-export function noteLane(trace: TraceView, lanes: readonly Lane[], event: number): number {
+/** The lane that shows this log line; -1 for every other event. */
+export function logLane(trace: TraceView, lanes: readonly Lane[], event: number): number {
   const lane = trace.lanes[event] as number;
   if (trace.kinds[event] === Kind.log && (lanes[lane]?.kind === 'machine' || lanes[lane]?.kind === 'client'))
     return lane;
@@ -73,26 +72,26 @@ const textMax = 60;
 /** Fields to omit from descriptions: ids, timestamps and sequence numbers. */
 const omittedFields = /^id$|Ns$|Sequence$/;
 
-/** Describes a note, such as "c6 notes: v2 watch cleared; wait index 36, etcd index 1270". */
-export function describeNote({ client, topic, data }: ClientNote): string {
+/** Describes a line, such as "c6 logs: v2 watch cleared; wait index 36, etcd index 1270". */
+export function describeClientLog({ client, topic, data }: ClientLog): string {
   const values = [...valuesOf(data)].slice(0, valuesMax);
   const details = values.length === 0 ? '' : `; ${values.join(', ')}`;
-  return t`${client} notes: ${topic.replaceAll('-', ' ')}${details}`;
+  return t`${client} logs: ${topic.replaceAll('-', ' ')}${details}`;
 }
 
 /**
- * Yields a note's fields as display text, outer fields first. It skips `omittedFields` and fields that are
- * false or null.
+ * Yields a line's fields as display text, outer fields first. It skips `omittedFields` and fields that are
+ * null. A flag is shown as its name if it is true, and with its value if it is the only field.
  */
 function* valuesOf(data: unknown): Generator<string, void> {
-  if (data === null) return;
-  if (typeof data !== 'object') return yield JSON.stringify(data).slice(0, textMax);
+  if (typeof data !== 'object' || data === null) return;
   const entries = Object.entries(data).filter(([name]) => !omittedFields.test(name));
+  const isAlone = Object.keys(data).length === 1;
   for (const [name, value] of entries) {
-    if (typeof value === 'object' || value === false) continue;
+    if (typeof value === 'object' || (value === false && !isAlone)) continue;
     const text = String(value);
     const shown = text.length > textMax ? `${text.slice(0, textMax)}\u2026` : text;
-    yield value === true ? plainName(name) : `${plainName(name)} ${shown}`;
+    yield value === true && !isAlone ? plainName(name) : `${plainName(name)} ${shown}`;
   }
   for (const [, value] of entries) if (typeof value === 'object' && value !== null) yield* valuesOf(value);
 }
