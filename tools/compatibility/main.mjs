@@ -78,7 +78,8 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
       client.log('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
     },
     check(state) {
-      const { response } = state.logs('result').find(({ machine }) => machine === 'c1') ?? {};
+      /** @type {HttpResponse | undefined} */
+      const response = state.logs('result').find(({ machine }) => machine === 'c1')?.response;
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
         return `the response is ${response.status} ${response.body.slice(0, 200)}`;
