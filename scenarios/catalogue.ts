@@ -42,7 +42,10 @@ export const unlisted: readonly CompleteScenario[] = builtIn([
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ]);
 
-/** Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to fail. */
+/**
+ * Scenarios that exist to test upstream etcd. They run only by name, because they need Go or are known to
+ * fail.
+ */
 const upstreamScenarios: readonly CompleteScenario[] = builtIn([upstreamUpgrade, leaderRemovesItself]);
 
 /** Every scenario that can be run by name. */

@@ -1,6 +1,6 @@
 /**
- * The scenario that `npm start` runs. It is small enough to follow on the timeline. Unlike the scenarios of the
- * catalogue, it draws no knobs and no triggered faults, so its script has every fault that it injects.
+ * The scenario that `npm start` runs. It is small enough to follow on the timeline. Unlike the scenarios of
+ * the catalogue, it draws no knobs and no triggered faults, so its script has every fault that it injects.
  */
 import { etcd, type EtcdScenario } from '../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from './workloads/registers.ts';

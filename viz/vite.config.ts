@@ -140,7 +140,8 @@ function check(html: string): void {
 
 const common = { root: fileURLToPath(new URL('.', import.meta.url)), base: './' };
 
-// Both builds write to one directory, so neither may empty it. tools/build_targets.mjs removes their old files.
+// Both builds write to one directory, so neither may empty it. tools/build_targets.mjs removes their old
+// files.
 const output = { outDir: '../dist/viz', emptyOutDir: false, target: 'es2023' };
 
 const standalone: UserConfig = {

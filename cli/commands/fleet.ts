@@ -1,6 +1,6 @@
 /**
- * `detcd fleet`. Its implementation is the optional package `@detcd/fleet`, because few users need the database
- * clients that it depends on.
+ * `detcd fleet`. Its implementation is the optional package `@detcd/fleet`, because few users need the
+ * database clients that it depends on.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,7 +1,7 @@
 /**
- * `detcd view`: serves the built viewer and the docs, by default on localhost. Besides those, it serves only the
- * file that the command line names, if any. That is either a trace, or a user's scenario, which is bundled so that
- * the viewer's web worker can simulate it.
+ * `detcd view`: serves the built viewer and the docs, by default on localhost. Besides those, it serves only
+ * the file that the command line names, if any. That is either a trace, or a user's scenario, which is
+ * bundled so that the viewer's web worker can simulate it.
  */
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { spawn } from 'node:child_process';

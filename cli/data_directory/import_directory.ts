@@ -270,7 +270,9 @@ export function inspectDirectory(disk: Disk): DirectoryInspection {
   return { wal, snaps, version, hasAuth, appliedIndex, members: membersOf(base, wal), faults };
 }
 
-/** Since 3.7, a member starts from the WAL's record of a snapshot, and takes the members from its database. */
+/**
+ * Since 3.7, a member starts from the WAL's record of a snapshot, and takes the members from its database.
+ */
 const snapFilesUnusedSince = releaseOf('3.7.0');
 
 /** The voters and learners after the entry at `index`. */

@@ -1,6 +1,7 @@
 /**
- * The docs and examples that ship with the package, as web pages, so that the viewer's links to them work offline.
- * Each has the path of its file. `docs/NAME.html` is the same page as `docs/NAME.md`, as on the documentation site.
+ * The docs and examples that ship with the package, as web pages, so that the viewer's links to them work
+ * offline. Each has the path of its file. `docs/NAME.html` is the same page as `docs/NAME.md`, as on the
+ * documentation site.
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { posix } from 'node:path';

@@ -35,7 +35,9 @@ interface RunChoice extends RunOverrides {
   readonly bugs: readonly string[];
 }
 
-/** Converts flags to a run's parameters. Throws UsageError for a flag that does not apply to the scenarios. */
+/**
+ * Converts flags to a run's parameters. Throws UsageError for a flag that does not apply to the scenarios.
+ */
 export function runChoice(
   { seed = 1, members, clients, duration, bug = [], etcd }: RunFlags,
   ...scenarios: CompleteScenario[]

@@ -19,7 +19,8 @@ function findPackageRoot(folder: URL): URL {
 
 /**
  * Returns the path of a file in one of detcd's optional packages, such as `@detcd/postgres/engine.json`. The
- * package may be installed in the current project or next to detcd. Returns undefined if it is in neither place.
+ * package may be installed in the current project or next to detcd. Returns undefined if it is in neither
+ * place.
  */
 export function resolveOptional(specifier: string): string | undefined {
   for (const from of [join(thread.cwd(), 'package.json'), import.meta.url]) {

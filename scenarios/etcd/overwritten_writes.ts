@@ -5,8 +5,8 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 const replaced = 'a new leader was elected while a follower was syncing the old leader’s entries';
 
 /**
- * The follower's stalled disk makes it collect one batch whose first entries are committed and whose last ones
- * are not. The new leader's first append then conflicts with the middle of a write that is in progress.
+ * The follower's stalled disk makes it collect one batch whose first entries are committed and whose last
+ * ones are not. The new leader's first append then conflicts with the middle of a write that is in progress.
  */
 export const overwrittenWrites: EtcdScenario = {
   name: 'overwritten-writes',

@@ -135,7 +135,9 @@ const liveLease: EtcdScenario = {
   },
 };
 
-/** The scenarios of the challenges. They are not in the catalogue, because they inject no faults of their own. */
+/**
+ * The scenarios of the challenges. They are not in the catalogue, because they inject no faults of their own.
+ */
 export const challengeScenarios: readonly EtcdScenario[] = [
   staleRead,
   noLeader,

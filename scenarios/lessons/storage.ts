@@ -13,7 +13,9 @@ const requestMs = 300;
 /** When the scripts start. By then the cluster has a leader and some keys. */
 const storageStartMs = 5000;
 
-/** Values are padded with spaces, so that a 4 KB page holds at most five and a few puts fill several pages. */
+/**
+ * Values are padded with spaces, so that a 4 KB page holds at most five and a few puts fill several pages.
+ */
 const valueBytes = 700;
 
 /** Sends requests to one member, one at a time. */
@@ -34,7 +36,9 @@ function callerOf(nemesis: EtcdNemesis, member: number): Caller {
   return { nemesis, member, send, put };
 }
 
-/** Builds a scenario that puts the `initial` keys, and runs `script` on the leader from `storageStartMs` on. */
+/**
+ * Builds a scenario that puts the `initial` keys, and runs `script` on the leader from `storageStartMs` on.
+ */
 function storageScenario(
   name: string,
   description: string,

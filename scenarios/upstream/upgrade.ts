@@ -40,8 +40,9 @@ export const upstreamUpgrade: EtcdScenario = {
     yield* nemesis.untilLeader();
     for (const version of upgrades) {
       yield* upgradeAll(nemesis, version);
-      // A member refuses to start in a cluster that is two minor versions older. The leader raises the cluster
-      // version once all members have the new one, and each member then migrates its storage within 4 s.
+      // A member refuses to start in a cluster that is two minor versions older. The leader raises the
+      // cluster version once all members have the new one, and each member then migrates its storage within
+      // 4 s.
       const isRaised = yield* nemesis.untilLog(
         new RegExp(`"updated cluster version".*"to":"${version}"`),
         10_000,

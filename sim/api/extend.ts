@@ -1,9 +1,9 @@
 /**
- * `detcd/extend`: the interfaces for new services, runtimes, faults and views (docs/how-to/extend.md), and the
- * types that the signatures of `detcd` mention but that a test rarely names.
+ * `detcd/extend`: the interfaces for new services, runtimes, faults and views (docs/how-to/extend.md), and
+ * the types that the signatures of `detcd` mention but that a test rarely names.
  *
- * This entry point is unstable: it exposes the simulator's world, and can change in a minor release. It needs no
- * Node, so browsers can load it.
+ * This entry point is unstable: it exposes the simulator's world, and can change in a minor release. It needs
+ * no Node, so browsers can load it.
  */
 export type { BugId } from '../../core/bugs.ts';
 export type { AutoCompaction } from '../../core/limits.ts';

@@ -1,6 +1,6 @@
 /**
- * The entry point of a thread of sim/pool/worker_pool.ts. It executes each task that it receives, and posts the
- * result.
+ * The entry point of a thread of sim/pool/worker_pool.ts. It executes each task that it receives, and posts
+ * the result.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';

@@ -148,7 +148,9 @@ export function isHousekeeping(action: Action): boolean {
   return action.kind === 'message' && action.isSetup === true && !isHit(action);
 }
 
-/** Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form. */
+/**
+ * Whether a string of bytes looks like text. Binary data is never shown: it may hold credentials in any form.
+ */
 export function isText(bytes: string): boolean {
   // oxlint-disable-next-line no-control-regex
   return !/[\0-\x08\x0e-\x1f]/.test(bytes);

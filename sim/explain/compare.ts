@@ -130,9 +130,9 @@ export function describeDifference(
 }
 
 /**
- * Returns the passing run's actions to show. Up to the first difference, and for what a fault hit, these are the
- * same occurrences of the same actions. Evidence that has no such counterpart gets the next action of its kind,
- * such as the next line of the same topic, with its cause.
+ * Returns the passing run's actions to show. Up to the first difference, and for what a fault hit, these are
+ * the same occurrences of the same actions. Evidence that has no such counterpart gets the next action of its
+ * kind, such as the next line of the same topic, with its cause.
  */
 export function counterparts(
   { actions, evidence }: Selection,
@@ -189,7 +189,9 @@ function outcomeOfStep(step: Step): string {
   ].join(' ');
 }
 
-/** Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time. */
+/**
+ * Aligns two lists of steps by their longest common subsequence. Unmatched steps keep their order in time.
+ */
 export function align(failing: readonly PlacedStep[], passing: readonly PlacedStep[]): AlignedRow[] {
   const [a, b] = [failing.map(keyOfStep), passing.map(keyOfStep)];
   const common = Array.from({ length: a.length + 1 }, () => new Int32Array(b.length + 1));

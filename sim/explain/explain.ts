@@ -5,8 +5,8 @@
  *     up to 3      each without one suspected fault, until one passes
  *     up to 6      with that fault at other times
  *
- * A long run gets fewer of the optional replays. The budget counts trace events and not wall time, so the same
- * run always gets the same explanation.
+ * A long run gets fewer of the optional replays. The budget counts trace events and not wall time, so the
+ * same run always gets the same explanation.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -48,9 +48,9 @@ const excerptLineMax = 200;
 const detailedEventsMax = 5000;
 
 /**
- * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run, or
- * the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, or if its
- * replay differs from it. Credentials are not redacted yet: see `redactRun`.
+ * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run,
+ * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, or
+ * if its replay differs from it. Credentials are not redacted yet: see `redactRun`.
  */
 export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   const { info } = file;

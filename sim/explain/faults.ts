@@ -1,7 +1,7 @@
 /**
  * Groups a run's fault events so that each group is what a reader calls one fault: the two directions of a
- * partition with the heal that ends them, or a crash with its restart. It also edits fault schedules, to remove
- * a group or to move it in time.
+ * partition with the heal that ends them, or a crash with its restart. It also edits fault schedules, to
+ * remove a group or to move it in time.
  */
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { referencesIn } from '../faults/fields.ts';
@@ -162,8 +162,8 @@ export function withoutFaultGroup(
 }
 
 /**
- * Returns the schedule with the group moved by `byNs`. A triggered fault loses its trigger, so that it lands at
- * that very time. A repair that also ends another fault stays.
+ * Returns the schedule with the group moved by `byNs`. A triggered fault loses its trigger, so that it lands
+ * at that very time. A repair that also ends another fault stays.
  */
 export function withFaultGroupMoved(
   schedule: readonly ScheduledFault[],

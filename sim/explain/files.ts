@@ -1,6 +1,7 @@
 /**
- * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once a
- * sync of its file that started after it has completed. A rename or a removal needs a sync of its directory.
+ * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once
+ * a sync of its file that started after it has completed. A rename or a removal needs a sync of its
+ * directory.
  */
 import { toText } from '../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';

@@ -16,7 +16,9 @@ export function describeResp(value: RespValue): string {
 const scriptLengthMax = 60;
 const hashLengthShown = 8;
 
-/** Returns a command as one line of text. A script is shortened, so that its keys and arguments are in view. */
+/**
+ * Returns a command as one line of text. A script is shortened, so that its keys and arguments are in view.
+ */
 export function describeCommand(command: RespValue): string {
   const [name = null, script, ...rest] = isRespList(command) ? command : [];
   const verb = verbOf(command);

@@ -1,8 +1,8 @@
 /**
- * All actions of a run, linked by causality. An action's parent is found by following the trace's `cause` links
- * back to the nearest event that belongs to another action:
+ * All actions of a run, linked by causality. An action's parent is found by following the trace's `cause`
+ * links back to the nearest event that belongs to another action:
  *
- *     get charged --(response delivered)--> sleep(500) --(timer)--> log "charged" --(same turn)--> put charged
+ *     get charged --(response)--> sleep(500) --(timer)--> log "charged" --(same turn)--> put charged
  *
  * Here the log line and the put are both children of the get. A timer has no event of its own: its callback
  * inherits the cause of the code that armed it.
@@ -36,7 +36,9 @@ export class RunActions {
   readonly capture: Capture;
   /** In the order in which they start. */
   readonly all: readonly Action[];
-  /** The lanes of services whose internals are hidden: their logs, their files and the messages among them. */
+  /**
+   * The lanes of services whose internals are hidden: their logs, their files and the messages among them.
+   */
   readonly internalLanes: ReadonlySet<number>;
   /** By `lane:event`: the actions that the lane acts on when it handles that event. */
   private readonly byInput = new Map<string, { action: Action; order: number }[]>();

@@ -11,8 +11,8 @@
  *     transactions  the SQL transactions behind the evidence, and their rivals (transactions.ts)
  *     difference    the first action that differs from the passing run
  *
- * The rules know nothing about any program or service. They decide only what is shown: each row states a fact of
- * the run, whether or not it matters.
+ * The rules know nothing about any program or service. They decide only what is shown: each row states a fact
+ * of the run, whether or not it matters.
  */
 import { formatShortTime } from '../faults/schedule.ts';
 import { type MessageField, msg } from '../base/message.ts';

@@ -110,7 +110,8 @@ export function layOut(
   const waits = actions.filter(({ lockWait }) => lockWait !== undefined).map(({ order }) => order);
   const names = nameTransactions(actions);
   const steps = actions.flatMap((action) => {
-    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to wait.
+    // Statements overlap all the time. A result is easier to read in its statement's row, unless it had to
+    // wait.
     const between = action.sql === undefined ? starts : [...waits, ...faults.map(({ order }) => order)];
     const own =
       action.kind === 'message' && action.to !== action.lane

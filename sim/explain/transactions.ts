@@ -1,11 +1,11 @@
 /**
- * Finds the SQL transactions behind a violation. A race between transactions is visible only if they are shown
- * whole, and together:
+ * Finds the SQL transactions behind a violation. A race between transactions is visible only if they are
+ * shown whole, and together:
  *
  *     suspects    the transaction that each piece of evidence follows from. If the property queried the
  *                 database instead, two that overlapped, read the same rows and both wrote
- *     rivals      the last other writer of a suspect's tables, a writer that overlapped with that one, and the
- *                 holders of the locks that a suspect waited for
+ *     rivals      the last other writer of a suspect's tables, a writer that overlapped with that one, and
+ *                 the holders of the locks that a suspect waited for
  *
  * Tables are recognized by the keywords before them. That is a guess, which decides only what is shown.
  */
@@ -160,7 +160,9 @@ export class Transactions {
   }
 }
 
-/** Returns the first two writers that overlap and got the same result for the same read, as in a lost update. */
+/**
+ * Returns the first two writers that overlap and got the same result for the same read, as in a lost update.
+ */
 function findRace(writers: readonly Transaction[]): Transaction[] {
   const lastReaders = new Map<string, Transaction>();
   for (const writer of writers)

@@ -1,12 +1,12 @@
 /**
- * Finds the window in which a fault causes a failure, by replaying the run with the fault moved in time. In each
- * direction it searches a ladder of offsets by bisection, so that three replays tell 1 ms from 3 s:
+ * Finds the window in which a fault causes a failure, by replaying the run with the fault moved in time. In
+ * each direction it searches a ladder of offsets by bisection, so that three replays tell 1 ms from 3 s:
  *
  *     offset     1   20   100   250   500   1000   3000 ms
  *     tried                      x     o      o               x fails, o does not
  *
- * A failure need not be monotonic in time, least of all in a program that loops. So the result lists its trials,
- * and claims nothing about the times between them.
+ * A failure need not be monotonic in time, least of all in a program that loops. So the result lists its
+ * trials, and claims nothing about the times between them.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { msg } from '../base/message.ts';
@@ -16,12 +16,14 @@ import type { FaultWindow } from '../trace/explanation.ts';
 const offsetsMs = [1, 20, 100, 250, 500, 1000, 3000];
 
 /**
- * Replays the run with the fault at another time, and returns whether it fails. Returns null if the fault was not
- * injected then, or if the run fails in another way.
+ * Replays the run with the fault at another time, and returns whether it fails. Returns null if the fault was
+ * not injected then, or if the run fails in another way.
  */
 export type Trial = (atNs: number) => boolean | null;
 
-/** Searches with at most `replays` trials, at times from 0 to `lastNs`. Returns undefined without a result. */
+/**
+ * Searches with at most `replays` trials, at times from 0 to `lastNs`. Returns undefined without a result.
+ */
 export function findWindow(
   fault: number,
   atNs: number,

@@ -1,6 +1,6 @@
 /**
- * The nemesis of a scenario that has no script. This module lists its faults. nemesis_rounds.ts decides when they
- * start and end, and trigger_picker.ts picks the I/O boundaries at which they land.
+ * The nemesis of a scenario that has no script. This module lists its faults. nemesis_rounds.ts decides when
+ * they start and end, and trigger_picker.ts picks the I/O boundaries at which they land.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
@@ -229,8 +229,8 @@ function changeFileCalls(nemesis: Nemesis, machine: number, settings: DiskFaultS
 }
 
 /**
- * Returns a limit that only a growing number of open files reaches. A program may keep many open by design, and
- * may rely on Linux's default soft limit of 1,024 (RLIMIT_NOFILE in getrlimit(2)).
+ * Returns a limit that only a growing number of open files reaches. A program may keep many open by design,
+ * and may rely on Linux's default soft limit of 1,024 (RLIMIT_NOFILE in getrlimit(2)).
  */
 function openFilesLimit(nemesis: Nemesis, machine: number): number {
   return Math.min(1024, Math.max(64, nemesis.disk(machine).openFilesPeak + 8));
@@ -306,7 +306,8 @@ const disruptions: readonly Disruption[] = [
     family: 'stop',
     affinity: atEffects,
     endsProcess: true,
-    // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its own.
+    // Only a supervised process can be restarted as soon as it exits. etcd has triggered shutdowns of its
+    // own.
     appliesTo: (nemesis, machine) => nemesis.processes(machine).length > 0,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'stop'),
   },

@@ -1,7 +1,7 @@
 /**
- * The disk faults that a nemesis can inject. Each fault type declares its damage in `replicaDamage`, and the fault
- * atlas allows or vetoes it. sim/world/disk/faults.ts has the fault model: what each fault does to a member's
- * log, and how much damage a run may have.
+ * The disk faults that a nemesis can inject. Each fault type declares its damage in `replicaDamage`, and the
+ * fault atlas allows or vetoes it. sim/world/disk/faults.ts has the fault model: what each fault does to a
+ * member's log, and how much damage a run may have.
  */
 import * as z from 'zod';
 import { nsPerMs, nsPerSecond, sectorBytes } from '../../core/limits.ts';

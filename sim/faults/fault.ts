@@ -345,7 +345,9 @@ export interface DiskView {
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
-  /** Whether a program has ever opened a file on this disk. Slow reads and `openFilesMax` affect no others. */
+  /**
+   * Whether a program has ever opened a file on this disk. Slow reads and `openFilesMax` affect no others.
+   */
   readonly hasOpenedFiles: boolean;
   /** The most descriptors that one process has had open at once, including the three standard ones. */
   readonly openFilesPeak: number;

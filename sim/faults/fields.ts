@@ -103,8 +103,9 @@ export const aDuration = millisecondsBetween(0, 9_000_000_000);
 export const aTimeout = z.union([aDuration, z.literal(Infinity)]);
 
 /**
- * Validates the arguments of the nemesis method `method` as the script wrote them. Throws UsageError. `inject`
- * validates only a fault's fields, so a method must call this for each argument that it converts or renames.
+ * Validates the arguments of the nemesis method `method` as the script wrote them. Throws UsageError.
+ * `inject` validates only a fault's fields, so a method must call this for each argument that it converts or
+ * renames.
  */
 export function checkArguments<Name extends string>(
   method: string,

@@ -8,9 +8,9 @@ import type { LetThroughChoice, LinkChange, LinksChange } from './network.ts';
 import type { PreemptOptions } from './preemption.ts';
 
 /**
- * The nemesis methods of the generic faults. Each method is implemented in the `nemesisMethods` field of its fault
- * type's definition. The methods are declared again here because the compiler drops docstrings from inferred
- * types.
+ * The nemesis methods of the generic faults. Each method is implemented in the `nemesisMethods` field of its
+ * fault type's definition. The methods are declared again here because the compiler drops docstrings from
+ * inferred types.
  *
  * A method with a `process` parameter acts on that process of the machine, and by default on all of them.
  */
@@ -24,9 +24,9 @@ export interface FaultMethods {
    */
   crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
   /**
-   * Starts a machine that is down, or one that is handling SIGTERM once it has exited. If its page cache still serves data from a failed sync, the machine is
-   * power-cycled first. Returns false if the limits on disk damage (the fault atlas) veto the start, as they
-   * may for a wiped disk.
+   * Starts a machine that is down, or one that is handling SIGTERM once it has exited. If its page cache
+   * still serves data from a failed sync, the machine is power-cycled first. Returns false if the limits on
+   * disk damage (the fault atlas) veto the start, as they may for a wiped disk.
    */
   restart(member: MachineRef, process?: string): boolean;
   /** Pauses the process until `resume`, like SIGSTOP. Its disk keeps working. */

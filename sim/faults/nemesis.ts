@@ -1,8 +1,8 @@
 /**
  * The API of fault scripts: `nemesis.crash('n2'); yield* nemesis.sleep(200); nemesis.restart('n2');`.
  *
- * Each fault type contributes its own methods (its `nemesisMethods`), and a service may add more. This class adds
- * queries, waits and composite faults. Methods accept names and numbers, but return and record numbers.
+ * Each fault type contributes its own methods (its `nemesisMethods`), and a service may add more. This class
+ * adds queries, waits and composite faults. Methods accept names and numbers, but return and record numbers.
  * Naming a machine that the run does not have throws UsageError.
  */
 import * as z from 'zod';

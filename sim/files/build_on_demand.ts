@@ -1,6 +1,6 @@
 /**
- * Builds parts of a clone when a command first needs them. This lets `npm start` print its verdict before it builds
- * the viewer. An installed package is complete, and has no build script.
+ * Builds parts of a clone when a command first needs them. This lets `npm start` print its verdict before it
+ * builds the viewer. An installed package is complete, and has no build script.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -15,12 +15,15 @@ const outputs = {
   fleet: 'fleet/dist/command.js',
 };
 
-/** The targets that this thread has found or built. A server must not start a build while it handles a request. */
+/**
+ * The targets that this thread has found or built. A server must not start a build while it handles a
+ * request.
+ */
 const available = new Set<string>();
 
 /**
- * Builds a target unless it is built already, or this is not a clone. The build reports its progress and its errors on
- * stderr. Throws UsageError if it fails.
+ * Builds a target unless it is built already, or this is not a clone. The build reports its progress and its
+ * errors on stderr. Throws UsageError if it fails.
  */
 export function buildIfMissing(target: keyof typeof outputs): void {
   const at = (path: string): string => fileURLToPath(new URL(path, packageRoot));

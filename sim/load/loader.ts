@@ -8,7 +8,8 @@
  *     an object in a `simTest`      the test's file        the same instance   the test file's bundle
  *     an object passed to `run`     the caller's file      the same instance   nothing
  *
- * A scenario is identified by its origin, never by its name. A user's scenario may have the name of a built-in one.
+ * A scenario is identified by its origin, never by its name. A user's scenario may have the name of a
+ * built-in one.
  */
 import { basename, extname } from 'node:path';
 import { UsageError } from '../base/usage_error.ts';
@@ -54,7 +55,10 @@ export interface ScenarioReference {
   readonly file?: { readonly source: Required<ScenarioSource>; readonly bundle: string };
 }
 
-/** The parts of detcd that an entry point supplies, so that loading depends on no particular scenario or service. */
+/**
+ * The parts of detcd that an entry point supplies, so that loading depends on no particular scenario or
+ * service.
+ */
 export interface LoaderOptions {
   /** The scenarios that can be loaded by name (default: none). */
   readonly builtIn?: readonly CompleteScenario[];
@@ -87,7 +91,10 @@ export class ScenarioLoader {
     return this.fromTestFile(address, sourceOf(parseTestPath(address).file), bundleTestFile(address));
   }
 
-  /** Loads a scenario that `file` has passed as an object. `testAddress` is its `simTest` as `FILE#NAME`, if any. */
+  /**
+   * Loads a scenario that `file` has passed as an object. `testAddress` is its `simTest` as `FILE#NAME`, if
+   * any.
+   */
   loadObject(given: unknown, file: string, testAddress?: string): LoadedScenario {
     const scenario = completeScenario(given, file);
     if (isBuiltIn(given)) return this.fromBuiltIn(given);
@@ -133,7 +140,10 @@ export class ScenarioLoader {
     });
   }
 
-  /** Unless a test has the `file` option, its scenario is not reloaded, because it is not in the test runner either. */
+  /**
+   * Unless a test has the `file` option, its scenario is not reloaded, because it is not in the test runner
+   * either.
+   */
   private fromTestFile(address: string, source: Required<ScenarioSource>, bundle: string): LoadedScenario {
     const tests = testsIn(address, bundle);
     const test = selectTest(address, tests);

@@ -29,8 +29,8 @@ export function isOfBuiltIn(loader: ScenarioLoader, { scenario, options }: RunIn
 }
 
 /**
- * Loads the scenario of the trace at `path`. Throws UsageError unless `file`, the value of `--scenario`, is the one
- * that the trace was recorded with.
+ * Loads the scenario of the trace at `path`. Throws UsageError unless `file`, the value of `--scenario`, is
+ * the one that the trace was recorded with.
  */
 export function recordedScenario(
   loader: ScenarioLoader,

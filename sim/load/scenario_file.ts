@@ -1,6 +1,6 @@
 /**
- * Evaluates a user's scenario file. The file is compiled if necessary, imported and validated. Further instances of
- * its scenario, with fresh module state, come from a bundle.
+ * Evaluates a user's scenario file. The file is compiled if necessary, imported and validated. Further
+ * instances of its scenario, with fresh module state, come from a bundle.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -38,8 +38,8 @@ export interface ScenarioFile {
 const evaluatedFiles = new Map<string, ScenarioFile>();
 
 /**
- * Evaluates a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively on Node
- * 22.18 and later, and is bundled with esbuild otherwise. Throws UsageError naming the file.
+ * Evaluates a file whose default export is a Scenario, and caches the result. TypeScript is loaded natively
+ * on Node 22.18 and later, and is bundled with esbuild otherwise. Throws UsageError naming the file.
  */
 export function evaluateFile(path: string): ScenarioFile {
   const absolute = resolve(path);
@@ -54,7 +54,10 @@ export function evaluateFile(path: string): ScenarioFile {
   return file;
 }
 
-/** Like `evaluateFile`, from the bundle that another thread has built. It does not read the file, which may have changed. */
+/**
+ * Like `evaluateFile`, from the bundle that another thread has built. It does not read the file, which may
+ * have changed.
+ */
 export function evaluateBundledFile(
   path: string,
   source: Required<ScenarioSource>,

@@ -41,8 +41,9 @@ export interface CampaignState {
 type OnResult = (result: SwarmResult, state: CampaignState) => void;
 
 /**
- * Assigns the plan's runs to idle runners. It stops when the plan is done, the time is up, `stopsAfter` accepts a
- * result, or `stop.requested` is set. Runs in progress always finish. Returns this session's results.
+ * Assigns the plan's runs to idle runners. It stops when the plan is done, the time is up, `stopsAfter`
+ * accepts a result, or `stop.requested` is set. Runs in progress always finish. Returns this session's
+ * results.
  */
 export async function runCampaign(
   campaign: Campaign,

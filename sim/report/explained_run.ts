@@ -13,8 +13,8 @@ import { describeControlRun } from '../search/shrunk_steps.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 
 /**
- * Returns the run with its explanation, if it has a violation. Under a debugger nothing is replayed, so that a
- * breakpoint is hit only once.
+ * Returns the run with its explanation, if it has a violation. Under a debugger nothing is replayed, so that
+ * a breakpoint is hit only once.
  */
 export function explained(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   if (file.info.verdict.violations.length === 0 || process.env['DETCD_INSPECT'] !== undefined) return file;

@@ -1,6 +1,6 @@
 /**
- * Formats an explanation for the terminal, and as Markdown with a Mermaid sequence diagram. Labels come from the
- * program under test, so both formats escape them.
+ * Formats an explanation for the terminal, and as Markdown with a Mermaid sequence diagram. Labels come from
+ * the program under test, so both formats escape them.
  */
 import { printable } from '../../core/base/bytes.ts';
 import { formatShortTime } from '../faults/schedule.ts';
@@ -95,8 +95,8 @@ function numberedLines({ lines, firstLine: first, line }: SourceExcerpt): string
 // --- Markdown and Mermaid
 
 /**
- * Puts text into a code span, where Markdown, HTML, links and @mentions have no effect. The fence is longer than
- * any run of backticks in the text.
+ * Puts text into a code span, where Markdown, HTML, links and @mentions have no effect. The fence is longer
+ * than any run of backticks in the text.
  */
 function code(text: string): string {
   const fence = '`'.repeat(longestBackticks(text) + 1);
@@ -112,7 +112,9 @@ function codeBlock(lines: readonly string[], language: string): string[] {
   return [fence + language, ...lines.map(printable), fence];
 }
 
-/** Replaces every character that Mermaid or HTML could interpret by its entity code, such as `#59;` for `;`. */
+/**
+ * Replaces every character that Mermaid or HTML could interpret by its entity code, such as `#59;` for `;`.
+ */
 function mermaidText(text: string): string {
   const escaped = printable(text).replaceAll(
     /[^\p{L}\p{N} .,_=/()?!'+*-]/gu,

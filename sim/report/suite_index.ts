@@ -1,5 +1,6 @@
 /**
- * The suite's index page, `runs/index.html`: the latest outcome of every `simTest`, with links to the reports.
+ * The suite's index page, `runs/index.html`: the latest outcome of every `simTest`, with links to the
+ * reports.
  *
  * Test files run in separate processes, so each test keeps its outcome in a file of its own under
  * `runs/.tests`, and then renders the page from all of those files. There is no lock. After a process has
@@ -53,8 +54,8 @@ export interface IndexedTest {
 }
 
 /**
- * Records a test's outcome, and updates `index.html` in `directory`. It does nothing if it cannot write there,
- * because the index must not change a test's verdict.
+ * Records a test's outcome, and updates `index.html` in `directory`. It does nothing if it cannot write
+ * there, because the index must not change a test's verdict.
  */
 export function recordOutcome(directory: string, test: IndexedTest, outcome: TestOutcome): void {
   const inside = (path: string): string => relative(directory, path).replaceAll('\\', '/');

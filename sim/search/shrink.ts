@@ -297,8 +297,9 @@ function removeEntries(
 const triggeredTriedMax = 8;
 
 /**
- * Tries the last triggered faults alone, each with the repairs that follow it. If a violation needs luck after
- * its fault, every removal of an earlier fault draws that luck again. It is then faster to remove them all.
+ * Tries the last triggered faults alone, each with the repairs that follow it. If a violation needs luck
+ * after its fault, every removal of an earlier fault draws that luck again. It is then faster to remove them
+ * all.
  */
 function keepOneTriggered(search: Search, faults: FaultRegistry): void {
   const { current } = search;
@@ -644,15 +645,15 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
 }
 
 /**
- * `removeStalledLines` gives up after this many sets of lines in a row have lost the violation. It then depends on
- * the timing of the whole run, and trying each of a large program's lines would use up the budget.
+ * `removeStalledLines` gives up after this many sets of lines in a row have lost the violation. It then
+ * depends on the timing of the whole run, and trying each of a large program's lines would use up the budget.
  */
 const lineMissesMax = 24;
 
 /**
- * Restricts each `preempt` fault to as few lines as possible. Fewer stalls shift the rest of the run, which may
- * then miss the bug by chance. So each set of lines gets a second try, in which they stall more often. The last
- * fault comes first, because it shifts the least.
+ * Restricts each `preempt` fault to as few lines as possible. Fewer stalls shift the rest of the run, which
+ * may then miss the bug by chance. So each set of lines gets a second try, in which they stall more often.
+ * The last fault comes first, because it shifts the least.
  */
 function removeStalledLines(search: Search): void {
   let misses = 0;

@@ -42,8 +42,8 @@ export interface SimTestOptions extends RunOverrides {
   /** The most candidate runs to try when shrinking a failing seed (default 50), or Infinity. */
   readonly shrinkAttempts?: number;
   /**
-   * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and then
-   * once for each of its I/O boundaries and each kind of fault. Failing seeds are not saved.
+   * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and
+   * then once for each of its I/O boundaries and each kind of fault. Failing seeds are not saved.
    */
   readonly crashPoints?: boolean | CrashPointOptions;
   /**

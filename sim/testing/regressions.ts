@@ -131,7 +131,9 @@ function missingFrom(info: RunInfo, { faults }: Regression): ScheduledFault[] {
   return faults.filter((fault) => !injected.has(dataText(fault)));
 }
 
-/** Whether the scenario's nemesis is configured never to inject this fault. What a script can do is unknown. */
+/**
+ * Whether the scenario's nemesis is configured never to inject this fault. What a script can do is unknown.
+ */
 function isRuledOut(fault: ScheduledFault, scenario: CompleteScenario, lanes: readonly Lane[]): boolean {
   const { nemesis = {} } = scenario;
   const registry = new FaultRegistry(Object.values(scenario.machines));

@@ -92,7 +92,9 @@ export interface TestContext {
   readonly hasSetupFiles: boolean;
 }
 
-/** Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError. */
+/**
+ * Runs the body of a `simTest` that is declared in `testPath`, and summarizes its pass. Throws SimTestError.
+ */
 export async function runSimTest(
   loader: ScenarioLoader,
   name: string,

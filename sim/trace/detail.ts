@@ -1,6 +1,7 @@
 /**
  * Detail that is too expensive to record in every run: source lines, headers, bodies and the services' own
- * events. A replay of a failing run captures it. It is stored as `RunInfo.detail`, and is no part of the digest.
+ * events. A replay of a failing run captures it. It is stored as `RunInfo.detail`, and is no part of the
+ * digest.
  */
 import type { StructuredMessage } from '../base/message.ts';
 import type { MessageFate, Payload, SourceExcerpt } from './explanation.ts';

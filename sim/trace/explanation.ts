@@ -26,13 +26,17 @@ export interface Explanation {
   readonly guarantee: string;
   /** The run's faults in time order, without the repairs that end them. */
   readonly faults: readonly ExplainedFault[];
-  /** Whether the run was shrunk, and from how many faults. Absent if its faults may include irrelevant ones. */
+  /**
+   * Whether the run was shrunk, and from how many faults. Absent if its faults may include irrelevant ones.
+   */
   readonly shrunk?: { readonly faultsBefore: number; readonly isMinimal: boolean };
   /** The participants of `steps` and of `passing.steps`, from left to right. */
   readonly columns: readonly ExplanationColumn[];
   /** The steps in time order. The last one is the violation. */
   readonly steps: readonly Step[];
-  /** The same run without the decisive fault. Absent if removing no single fault was found to make it pass. */
+  /**
+   * The same run without the decisive fault. Absent if removing no single fault was found to make it pass.
+   */
   readonly passing?: PassingRun;
   /** The time window in which the decisive fault causes the failure. Absent if it was not moved. */
   readonly window?: FaultWindow;
@@ -171,7 +175,9 @@ export interface SourceExcerpt extends SourceLine {
 export interface PassingRun {
   /** The decisive fault, which this run lacks, as an index into `Explanation.faults`. */
   readonly withoutFault: number;
-  /** Its steps that correspond to the failing run's. Their `events` are empty, because its trace is not kept. */
+  /**
+   * Its steps that correspond to the failing run's. Their `events` are empty, because its trace is not kept.
+   */
   readonly steps: readonly Step[];
   /** The steps of both runs, side by side. Each step of either run is in exactly one row, in order. */
   readonly rows: readonly AlignedRow[];

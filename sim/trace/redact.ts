@@ -4,7 +4,8 @@
  *
  *     headers and fields     authorization, cookie, and names such as password, secret, token and api_key
  *     text                   `password=x`, `"token": "x"`, `Bearer x`, `scheme://user:x@host`, Redis's AUTH
- *     SQL                    `PASSWORD 'x'`, `crypt('x', ...)`, and the inserted value of a column with such a name
+ *     SQL                    `PASSWORD 'x'`, `crypt('x', ...)`, and the inserted value of a column with such
+ *                            a name
  *     well-known formats     JSON web tokens, PEM private keys, and the keys of AWS, GitHub, Slack and Stripe
  *
  * The second also replaces every other occurrence of the longer values that the first has found. A numeric

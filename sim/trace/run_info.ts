@@ -60,7 +60,9 @@ export interface RunInfo {
   readonly unscriptedOperations?: readonly number[];
   /** The hashes of the Go programs that ran. A replay needs the same builds. Absent if there are none. */
   readonly modules?: readonly string[];
-  /** The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none. */
+  /**
+   * The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none.
+   */
   readonly stalledLines?: readonly string[];
   /**
    * The explanation of the run's failure. Absent if it passed, or if it was saved without being explained.
@@ -68,7 +70,10 @@ export interface RunInfo {
   readonly explanation?: Explanation;
   /** The source lines, headers and bodies that were captured for the explanation. */
   readonly detail?: CapturedDetail;
-  /** The digest of the file's events and strings, if it differs from `digest` because credentials were redacted. */
+  /**
+   * The digest of the file's events and strings, if it differs from `digest` because credentials were
+   * redacted.
+   */
   readonly redactedDigest?: string;
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
@@ -132,8 +137,8 @@ export interface ScenarioSource {
   /** The file name, without its directory. */
   readonly file: string;
   /**
-   * The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. Absent if the file
-   * passed the scenario to `simTest` or `run` as an object.
+   * The file's checksum, as 8 hex digits. It does not cover the modules that the file imports. Absent if the
+   * file passed the scenario to `simTest` or `run` as an object.
    */
   readonly crc32c?: string;
 }

@@ -1,4 +1,7 @@
-/** SQL statements and their results as data, for traces and explanations. Nothing here is specific to a database. */
+/**
+ * SQL statements and their results as data, for traces and explanations. Nothing here is specific to a
+ * database.
+ */
 
 /** The database's response to a statement. */
 export interface SqlResult {
@@ -51,7 +54,9 @@ export interface LockWait {
 /** The most rows of a result that are kept. */
 export const sqlRowsMax = 10;
 
-/** Formats a result on one line: `n=53`, `2 rows: id=1; id=2`, `UPDATE 1` or `40001 could not serialize ...`. */
+/**
+ * Formats a result on one line: `n=53`, `2 rows: id=1; id=2`, `UPDATE 1` or `40001 could not serialize ...`.
+ */
 export function formatSqlResult({ summary, columns, rows, rowCount, error }: SqlResult): string {
   if (error !== undefined) return `${error.code} ${error.message}`;
   if (columns === undefined) return summary;

@@ -63,8 +63,8 @@ export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 
 export interface CheckResult extends Property {
   /**
    * The result of the check. `not guaranteed` means that the property does not hold, but the system does not
-   * guarantee it under the run's faults. `not applicable` means that it cannot be checked on this implementation
-   * of the system, and `detail` has the reason.
+   * guarantee it under the run's faults. `not applicable` means that it cannot be checked on this
+   * implementation of the system, and `detail` has the reason.
    */
   readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed' | 'not exercised' | 'not applicable';
   /** A summary of the amount checked: "2,113 operations on 5 keys". */
@@ -114,10 +114,10 @@ export function violationKey({
 }
 
 /**
- * Identifies a failure across seeds and builds, for swarms and the fleet: its scenario, property and location.
- * Without a location, the kind of message stands for the place in the checker that reported it. That does not
- * hold for a history checker, which describes one bug as a stale read in one seed and as a lost write in the
- * next.
+ * Identifies a failure across seeds and builds, for swarms and the fleet: its scenario, property and
+ * location. Without a location, the kind of message stands for the place in the checker that reported it.
+ * That does not hold for a history checker, which describes one bug as a stale read in one seed and as a lost
+ * write in the next.
  */
 export function failureSignature(scenario: string, violation: Violation): string {
   const isOfHistory = violation.operations.length > 0;

@@ -1,6 +1,6 @@
 /**
- * Host names. A name resolves to one machine (`worker-2`) or to all machines of a group (`worker`). `Dns` holds
- * the records, which never change. A program sees them through the `Resolver`, which faults affect.
+ * Host names. A name resolves to one machine (`worker-2`) or to all machines of a group (`worker`). `Dns`
+ * holds the records, which never change. A program sees them through the `Resolver`, which faults affect.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { RandomStream } from './random.ts';

@@ -1,7 +1,7 @@
 /**
  * IP addresses and ports, for TCP and UDP. A machine has one IPv4 address, the loopback addresses 127.0.0.0/8
- * and ::1, and no other IPv6 address. A socket is bound to one of them, to all IPv4 addresses (0.0.0.0), or to
- * all addresses (::), as in ip(7) and ipv6(7).
+ * and ::1, and no other IPv6 address. A socket is bound to one of them, to all IPv4 addresses (0.0.0.0), or
+ * to all addresses (::), as in ip(7) and ipv6(7).
  */
 import { addressOf } from './dns.ts';
 

@@ -1,10 +1,10 @@
 /**
- * Stalls of single threads. Linux may take the CPU from a thread at any instruction, for any time. For a program
- * without data races, that is the same as a stall just before its next synchronization, so a runtime asks only at
- * those preemption points.
+ * Stalls of single threads. Linux may take the CPU from a thread at any instruction, for any time. For a
+ * program without data races, that is the same as a stall just before its next synchronization, so a runtime
+ * asks only at those preemption points.
  *
- * Each source line draws from a random stream of its own. So when the shrinker takes away other lines or a part
- * of the time, the nth visit to a line still stalls as it did.
+ * Each source line draws from a random stream of its own. So when the shrinker takes away other lines or a
+ * part of the time, the nth visit to a line still stalls as it did.
  */
 import { RandomStream } from './random.ts';
 

@@ -5,7 +5,7 @@
  *     no listener             the kernel responds with a reset: ECONNREFUSED
  *     the process ends        its kernel closes its sockets
  *     the process is paused   its kernel accepts connections, and data until the buffer is full
- *     power loss              the machine is silent. After its restart it resets the connections that it forgot
+ *     power loss              the machine is silent. After its restart it resets the connections it forgot
  *
  * Acknowledgements and window updates are not segments. The sender learns of them, and of losses, at once.
  */

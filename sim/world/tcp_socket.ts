@@ -174,9 +174,9 @@ export class TcpSocket {
   }
 
   /**
-   * Sets the function that is called, in an event of its own, when the handshake ends, when there is something
-   * to read, when a blocked writer can continue, and when the connection fails. It is also called after a
-   * `read` that leaves something to read. Like epoll(7), it may be called when nothing has changed.
+   * Sets the function that is called, in an event of its own, when the handshake ends, when there is
+   * something to read, when a blocked writer can continue, and when the connection fails. It is also called
+   * after a `read` that leaves something to read. Like epoll(7), it may be called when nothing has changed.
    */
   watch(onReady: () => void): void {
     this.onReady = onReady;
@@ -191,8 +191,8 @@ export class TcpSocket {
   }
 
   /**
-   * Returns up to `bytesMax` received bytes (default 64 KiB), null at the end of the stream, or an error. Bytes
-   * that arrived before an error are returned first.
+   * Returns up to `bytesMax` received bytes (default 64 KiB), null at the end of the stream, or an error.
+   * Bytes that arrived before an error are returned first.
    */
   read(bytesMax = segmentBytesMax): Uint8Array | null | TcpErrorCode | 'EAGAIN' {
     if (!this.isReadable) return 'EAGAIN';
@@ -242,7 +242,8 @@ export class TcpSocket {
 
   /**
    * Releases the socket. The peer gets what was written and then the end of the stream. With `reset`, or if
-   * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and lost segments stay lost.
+   * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and lost segments stay
+   * lost.
    */
   close(how: 'close' | 'reset' = 'close'): void {
     const hasEffect = this.isEstablished && !this.isShutDown;

@@ -85,9 +85,10 @@ export class VirtualClock {
 }
 
 /**
- * Draws how long after its timeout a sleeping process runs again. Linux promises only a minimum: it adds timer
- * slack (50 µs, see prctl(2)), and the process then waits for a CPU (see epoll_wait(2)). Most wake-ups take
- * about 100 µs. One in 32 waits up to a scheduler tick of 4 ms, and one in 1,024 up to 40 ms, as after a GC.
+ * Draws how long after its timeout a sleeping process runs again. Linux promises only a minimum: it adds
+ * timer slack (50 µs, see prctl(2)), and the process then waits for a CPU (see epoll_wait(2)). Most wake-ups
+ * take about 100 µs. One in 32 waits up to a scheduler tick of 4 ms, and one in 1,024 up to 40 ms, as after a
+ * GC.
  */
 export function drawLatenessNs(random: RandomStream): number {
   const rarity = random.below(1024);

@@ -1,6 +1,6 @@
 /**
- * The stand-in for a TLS handshake. A real one would use OpenSSL's random numbers, which no seed controls. Each
- * side sends one hello, and the application's bytes then follow unencrypted:
+ * The stand-in for a TLS handshake. A real one would use OpenSSL's random numbers, which no seed controls.
+ * Each side sends one hello, and the application's bytes then follow unencrypted:
  *
  *     0x16 0x03 0x03 | length, 2 bytes | JSON
  *

@@ -39,6 +39,18 @@ describe('repository hygiene', () => {
     expect(found.join('\n')).toBe('');
   });
 
+  // Prettier does not wrap comments.
+  it('no comment line of the product exceeds 110 columns', () => {
+    const found = product.flatMap(({ path, text }) =>
+      text
+        .split('\n')
+        .flatMap((line, index) =>
+          line.length > 110 && /^\s*(?:\/[/*]|\* )/.test(line) ? `${path}:${index + 1}` : [],
+        ),
+    );
+    expect(found.join('\n')).toBe('');
+  });
+
   it('the paths that the docs mention exist', () => {
     const documents = [
       'README.md',

@@ -3,8 +3,8 @@
  * the machines' logs, leases and so on. Everything comes from the trace and from the machines' views
  * (sim/trace/machine_view.ts).
  *
- * The picture fills its SVG element. It is laid out in CSS pixels, so that text stays legible on a phone, and is
- * scaled up only on large screens. Instants can be drawn in any order. panels/stage.ts animates them.
+ * The picture fills its SVG element. It is laid out in CSS pixels, so that text stays legible on a phone, and
+ * is scaled up only on large screens. Instants can be drawn in any order. panels/stage.ts animates them.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { Group, groupNames } from '../model/messages.ts';
@@ -63,7 +63,10 @@ export class Ring {
     this.view = view;
   }
 
-  /** Draws the instant. If machines have to move, it keeps drawing until they rest or another instant is drawn. */
+  /**
+   * Draws the instant. If machines have to move, it keeps drawing until they rest or another instant is
+   * drawn.
+   */
   draw(): void {
     const { element, view } = this;
     const { width, height } = view.offscreen ?? { width: element.clientWidth, height: element.clientHeight };

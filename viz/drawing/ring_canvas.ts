@@ -218,8 +218,8 @@ function assign(element: Element, attributes: Attributes): void {
 }
 
 /**
- * Orders text elements so that each shape gets the element that is already at its position, because laying out
- * text is expensive. The elements that are left over come last.
+ * Orders text elements so that each shape gets the element that is already at its position, because laying
+ * out text is expensive. The elements that are left over come last.
  */
 function matchByPosition(
   children: readonly Element[],

@@ -1,4 +1,6 @@
-/** Draws the stage's clients: a card with the latest request and its response, or with what a watch received. */
+/**
+ * Draws the stage's clients: a card with the latest request and its response, or with what a watch received.
+ */
 import { argument } from '../../sim/trace/kinds.ts';
 import { parseClientLog } from '../model/logs.ts';
 import {
@@ -28,8 +30,8 @@ export function plainResponse(operation: Operation): string {
 }
 
 /**
- * Describes a request briefly. JSON is reduced to its strings: `{"op": "get", "path": "/x", "seen": 0}` becomes
- * "get /x". Long ids are left out.
+ * Describes a request briefly. JSON is reduced to its strings: `{"op": "get", "path": "/x", "seen": 0}`
+ * becomes "get /x". Long ids are left out.
  */
 export function shortCall(operation: Operation, plain: BeginnerLevel | null): string {
   const { method, label } = operation;

@@ -29,8 +29,8 @@ export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
  * A part of the machines' views that the stage can draw, besides roles, timers and votes.
  *
  * - Below each machine: its `values`, its `quorum` or its `suspicions`.
- * - In a table: the `log` with its commands, only the log's `terms`, the part of it that `snapshots` replaced,
- *   `leases`, the history for `watches`, the `quota` and key `ranges`.
+ * - In a table: the `log` with its commands, only the log's `terms`, the part of it that `snapshots`
+ *   replaced, `leases`, the history for `watches`, the `quota` and key `ranges`.
  * - On heartbeats: a label, for `reads` that depend on them.
  */
 export type Subject =

@@ -1,6 +1,6 @@
 /**
- * Places the stage's machines and clients. Each side of a partition gets a column, with its machines in a ring
- * and its clients below. The circles are as large as the room allows.
+ * Places the stage's machines and clients. Each side of a partition gets a column, with its machines in a
+ * ring and its clients below. The circles are as large as the room allows.
  *
  *        n1     |      n2
  *               |

@@ -2,8 +2,8 @@
  * Draws the stage's machines: a circle with the name and role, the election timer around it, the votes above
  * it, and a row of chips below it.
  *
- * A leader is filled. If another machine leads a later term, it is only tinted. All timers use one scale, so the
- * shortest arc is the timer that expires first.
+ * A leader is filled. If another machine leads a later term, it is only tinted. All timers use one scale, so
+ * the shortest arc is the timer that expires first.
  */
 import type { CopyView } from '../../sim/trace/machine_view.ts';
 import { describeTerm } from '../model/describe_event.ts';

@@ -147,7 +147,10 @@ function entryColor(palette: Palette, term: number): string {
   return [palette.good, palette.faint, data, watch, client, vote][term % 6] as string;
 }
 
-/** An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is committed. */
+/**
+ * An entry is dashed while it is only in memory, outlined once it is on disk, and filled once it is
+ * committed.
+ */
 function logTable(instant: Instant, hasCommands: boolean): Table {
   const { canvas, machines, plain } = instant;
   const { palette, isSmall, font } = canvas;

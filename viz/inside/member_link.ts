@@ -1,4 +1,7 @@
-/** Links to the view inside a member (`#inside`). A link holds the run with its forks, the member and the step. */
+/**
+ * Links to the view inside a member (`#inside`). A link holds the run with its forks, the member and the
+ * step.
+ */
 import { h } from '../drawing/dom.ts';
 import { runParams, specOfLink } from '../model/run_link.ts';
 import { linkParams } from '../model/run_source.ts';

@@ -134,7 +134,9 @@ export class MemberView {
     this.detail.textContent = '';
   }
 
-  /** Plays to the last step, `speed` times as fast as usual. Resolves when playback ends or is interrupted. */
+  /**
+   * Plays to the last step, `speed` times as fast as usual. Resolves when playback ends or is interrupted.
+   */
   async play(speed = 1): Promise<void> {
     const turn = this.stop();
     this.setPlaying(true);
@@ -237,7 +239,9 @@ export class MemberView {
 
   // --- Forks
 
-  /** Records `request` and shows the step that `find` chooses. Returns false if that fails or is cancelled. */
+  /**
+   * Records `request` and shows the step that `find` chooses. Returns false if that fails or is cancelled.
+   */
   private async load(
     request: RecordRequest,
     find: (steps: readonly MemberStep[]) => number,

@@ -46,7 +46,9 @@ export function lessonRecording(plan: InsidePlan, scenes: readonly Scene[], run:
   };
 }
 
-/** Returns the indexes of the steps at which the view rests for a scene. -1 means that there is no such step. */
+/**
+ * Returns the indexes of the steps at which the view rests for a scene. -1 means that there is no such step.
+ */
 export function stopsOf(
   steps: readonly MemberStep[],
   { run, at, shown }: Scene,

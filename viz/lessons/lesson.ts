@@ -42,7 +42,9 @@ interface LessonRun {
   readonly scenario: string;
   readonly seed: string;
   readonly bugs?: readonly string[];
-  /** Default: the scenario's. Every step must end before it, because the recovery phase has faults of its own. */
+  /**
+   * Default: the scenario's. Every step must end before it, because the recovery phase has faults of its own.
+   */
   readonly durationMs?: number;
 }
 

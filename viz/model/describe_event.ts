@@ -90,7 +90,9 @@ export function describeRole({ role }: Pick<RoleSpan, 'role'>): string {
   return role === Role.none ? t`running` : translated(plainName(roleNames[role] ?? t`role ${role}`));
 }
 
-/** Describes a term, such as "term 3". Outside Raft it is an epoch, and '' if the process has published none. */
+/**
+ * Describes a term, such as "term 3". Outside Raft it is an epoch, and '' if the process has published none.
+ */
 export function describeTerm(model: RunModel, lane: number, term: number): string {
   if (isOfEtcd(model, lane)) return t`term ${term}`;
   return term === 0 ? '' : t`epoch ${term}`;

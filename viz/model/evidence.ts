@@ -12,7 +12,9 @@ export function explanationOf(
   return explanation?.violation.id === id && explanation.violation.atNs === atNs ? explanation : undefined;
 }
 
-/** Returns the events that a violation cites. A plain assertion cites none, so those that it read stand in. */
+/**
+ * Returns the events that a violation cites. A plain assertion cites none, so those that it read stand in.
+ */
 export function evidenceOf(model: RunModel, violation: Violation): readonly number[] {
   if (violation.evidence.some((event) => model.trace.kinds[event] !== Kind.violation))
     return violation.evidence;

@@ -1,7 +1,8 @@
 /**
  * A recording of one etcd member: every step that it takes in a stretch of a run, each with the contents of
- * its memory, its page cache and its disk. The worker makes it by replaying the run (worker/record_member.ts).
- * Lists hold only their newest items, so that a recording of a large store stays small.
+ * its memory, its page cache and its disk. The worker makes it by replaying the run
+ * (worker/record_member.ts). Lists hold only their newest items, so that a recording of a large store stays
+ * small.
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 
@@ -178,9 +179,9 @@ export interface DatabaseView {
 export interface PageView {
   readonly id: number;
   /**
-   * A `buckets` page belongs to the tree that lists the buckets. `branch` and `leaf` pages belong to the `key`
-   * bucket, and `other` pages to any other bucket. A `new` page is durable, but only a meta page in the page
-   * cache leads to it.
+   * A `buckets` page belongs to the tree that lists the buckets. `branch` and `leaf` pages belong to the
+   * `key` bucket, and `other` pages to any other bucket. A `new` page is durable, but only a meta page in the
+   * page cache leads to it.
    */
   readonly kind: 'meta' | 'buckets' | 'branch' | 'leaf' | 'other' | 'free' | 'new';
   /** For a meta page: its transaction, and the root page that it points to. */

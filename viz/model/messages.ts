@@ -129,8 +129,8 @@ const sendTo = argument('send', 'to');
 const sendType = argument('send', 'type');
 
 /**
- * Returns the group, and so the colour, of a message that is not Raft's. Next to etcd it must not look like an
- * append. Between upstream members it is a handshake, a probe or a keep-alive.
+ * Returns the group, and so the colour, of a message that is not Raft's. Next to etcd it must not look like
+ * an append. Between upstream members it is a handshake, a probe or a keep-alive.
  */
 function ownGroupOf(isMember: readonly boolean[], from: number, to: number): number {
   if (isMember[from] === true && isMember[to] === true) return Group.heartbeat;

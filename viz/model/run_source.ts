@@ -130,8 +130,8 @@ export async function fetchTrace(url: string): Promise<Uint8Array> {
 
 type WorkerClass = new () => Worker;
 
-// Import the simulator worker. The standalone viewer has to work offline, so its build replaces the worker with
-// undefined.
+// Import the simulator worker. The standalone viewer has to work offline, so its build replaces the worker
+// with undefined.
 const workers = import.meta.glob<WorkerClass | undefined>('../worker/run_worker.ts', {
   query: '?worker',
   import: 'default',

@@ -3,7 +3,9 @@ import type { ViewSample } from '../../sim/trace/machine_view.ts';
 
 /** The samples of all machines. It only grows, so the models of a live run share one. */
 export class ViewHistory {
-  /** The longest election timeout so far. All timers are drawn on this scale, so that they can be compared. */
+  /**
+   * The longest election timeout so far. All timers are drawn on this scale, so that they can be compared.
+   */
   longestTimerMs = 1;
   private readonly byLane = new Map<number, ViewSample[]>();
 

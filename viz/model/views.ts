@@ -1,7 +1,7 @@
 /**
- * The machines' views over time: their data, timers, logs and so on. The worker records them while it simulates
- * (sim/run/machines/view_recorder.ts). For a run that the viewer cannot replay, only etcd's logs can be derived from the
- * trace.
+ * The machines' views over time: their data, timers, logs and so on. The worker records them while it
+ * simulates (sim/run/machines/view_recorder.ts). For a run that the viewer cannot replay, only etcd's logs
+ * can be derived from the trace.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import type { Countdown, LogView, MachineView } from '../../sim/trace/machine_view.ts';

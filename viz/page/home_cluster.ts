@@ -1,6 +1,6 @@
 /**
- * The live cluster on the start page. A click or tap injects the chosen fault into a machine, and a second one
- * repairs it. The text avoids technical terms, because this is a beginner's first screen.
+ * The live cluster on the start page. A click or tap injects the chosen fault into a machine, and a second
+ * one repairs it. The text avoids technical terms, because this is a beginner's first screen.
  */
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { h, svg } from '../drawing/dom.ts';
@@ -28,7 +28,9 @@ const settleNs = 4_000_000_000;
 /** Limits the animation to about 30 frames per second. */
 const frameMsMin = 30;
 
-/** Returns the faults that a tool injects into a machine, or those that repair it. `peers` can still reach it. */
+/**
+ * Returns the faults that a tool injects into a machine, or those that repair it. `peers` can still reach it.
+ */
 function faultsOf(tool: Tool, member: number, peers: readonly number[], isRepair: boolean): FaultAction[] {
   if (tool === 'crash')
     return [isRepair ? { kind: 'restart', member } : { kind: 'crash', member, mode: 'drop' }];

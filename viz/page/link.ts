@@ -39,7 +39,9 @@ export function reportLink(address: URL): string {
   return `#${params.toString()}`;
 }
 
-/** Returns the fragment that opens the timeline of the run at `address`, optionally with an event selected. */
+/**
+ * Returns the fragment that opens the timeline of the run at `address`, optionally with an event selected.
+ */
 export function timelineLink(address: URL, window: TimeWindow, event?: number): string {
   const params = new URLSearchParams(reportLink(address).slice(1));
   params.delete('report');

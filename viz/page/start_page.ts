@@ -1,5 +1,6 @@
 /**
- * The start page, shown when no run is open. It is also the home page of the documentation site. Loaded on demand.
+ * The start page, shown when no run is open. It is also the home page of the documentation site. Loaded on
+ * demand.
  */
 import { button, h, replaceChildren, svg } from '../drawing/dom.ts';
 import type { Theme } from '../drawing/theme.ts';
@@ -52,8 +53,8 @@ function docsLink(page: string, label: string): HTMLElement[] {
 
 /**
  * Renders the introduction with a live cluster, a failing test, links to the main features, and the scenario
- * catalogue. `pick` opens the file picker. `scenarios` resolves to an empty list if there is no simulator. Content
- * that needs `scenarios` has its space reserved or comes last, to avoid layout shifts.
+ * catalogue. `pick` opens the file picker. `scenarios` resolves to an empty list if there is no simulator.
+ * Content that needs `scenarios` has its space reserved or comes last, to avoid layout shifts.
  */
 export function startPage(
   pick: () => void,

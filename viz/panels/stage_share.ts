@@ -157,8 +157,8 @@ const ringSize = { width: width - 24, height: height - newsHeight - 8 };
 const newRing = (): SVGSVGElement => svg('svg', { x: 12, y: newsHeight, ...ringSize }) as SVGSVGElement;
 
 /**
- * Renders the stage and its headline as a self-contained SVG. The frames of a clip share one `ring`, in which the
- * machines move with the clip's time `nowMs`.
+ * Renders the stage and its headline as a self-contained SVG. The frames of a clip share one `ring`, in which
+ * the machines move with the clip's time `nowMs`.
  */
 function pictureAt(
   { model, view, newsAt }: SharedAnimation,

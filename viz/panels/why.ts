@@ -1,6 +1,6 @@
 /**
- * Lists the events that led to a violation, next to the timeline. They are the steps of the run's explanation.
- * For a violation that was not explained, they are the last fault and the checker's evidence.
+ * Lists the events that led to a violation, next to the timeline. They are the steps of the run's
+ * explanation. For a violation that was not explained, they are the last fault and the checker's evidence.
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { Kind } from '../../sim/trace/kinds.ts';

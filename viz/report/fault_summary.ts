@@ -5,7 +5,9 @@ import { h, svg } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
-/** Unless all faults are necessary, the list has little more than those of the diagram. The timeline has all. */
+/**
+ * Unless all faults are necessary, the list has little more than those of the diagram. The timeline has all.
+ */
 const listedMax = 6;
 
 /** Renders the faults, the first difference from the passing run, and the decisive fault's window. */

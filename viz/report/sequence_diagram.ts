@@ -1,9 +1,9 @@
 /**
  * The report's sequence diagram, with the passing run in a column next to it.
  *
- * Each step is an HTML button, so that its text wraps, can be focused and is read aloud. The lifelines, arrows
- * and fault bands are an SVG layer behind the buttons, which is redrawn from their positions whenever the
- * layout changes. A row has one step, so its label may be wider than its arrow.
+ * Each step is an HTML button, so that its text wraps, can be focused and is read aloud. The lifelines,
+ * arrows and fault bands are an SVG layer behind the buttons, which is redrawn from their positions whenever
+ * the layout changes. A row has one step, so its label may be wider than its arrow.
  */
 import { scalePoint, select, type Selection } from 'd3';
 import { formatShortDuration } from '../../sim/faults/fault.ts';

@@ -1,6 +1,6 @@
 /**
- * Derives a member's steps by comparing two consecutive samples of it. Nothing here knows the order in which a
- * member works: a step exists only because its state, its files or its part of the trace changed.
+ * Derives a member's steps by comparing two consecutive samples of it. Nothing here knows the order in which
+ * a member works: a step exists only because its state, its files or its part of the trace changed.
  */
 import { MessageType } from '../../core/raft/message.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
@@ -85,7 +85,8 @@ function sentMessages({ trace, events }: SamplePair, { commit }: MemoryView): Me
       index: Math.max(...appends.map((event) => field(event, 'index') + field(event, 'entries'))),
       to: [...new Set(appends.map((event) => field(event, 'to')))],
     });
-  // A follower also responds to an append that only carries a new commit index. That acknowledges nothing new.
+  // A follower also responds to an append that only carries a new commit index. That acknowledges nothing
+  // new.
   const response = sent(MessageType.appResp).find(
     (event) => field(event, 'reject') === 0 && field(event, 'index') > commit,
   );

@@ -250,8 +250,8 @@ export interface DecodedDatabase {
 }
 
 /**
- * Reads the backend's file. `written` has the offsets of the writes since its last sync. The bytes alone do not
- * show all of those, because a free page can be written with the contents that it already has.
+ * Reads the backend's file. `written` has the offsets of the writes since its last sync. The bytes alone do
+ * not show all of those, because a free page can be written with the contents that it already has.
  */
 export function readBackend(
   disk: VirtualDisk,

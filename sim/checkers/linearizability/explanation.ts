@@ -13,8 +13,8 @@
  * Deleting a write would invalidate the reads that saw it. So writes are relaxed instead: a relaxed write may
  * take effect at any time after its call, or never.
  *
- * If many operations remain, the start of the history is summarized by the state that it leads to (window.ts).
- * All budgets count search steps, so a history gets the same explanation on every machine.
+ * If many operations remain, the start of the history is summarized by the state that it leads to
+ * (window.ts). All budgets count search steps, so a history gets the same explanation on every machine.
  */
 import type { Operation } from '../history/operation.ts';
 import { minimize } from './minimize.ts';
@@ -42,11 +42,13 @@ export interface Explanation extends StructuredMessage {
    */
   readonly prefix: readonly number[];
   /**
-   * The number of operations, in order of return, that the explanation replaces by the state they lead to. 0 if
-   * it starts from the initial state.
+   * The number of operations, in order of return, that the explanation replaces by the state they lead to. 0
+   * if it starts from the initial state.
    */
   readonly summarized: number;
-  /** Operations that contradict each other regardless of all that are not summarized. The culprit comes last. */
+  /**
+   * Operations that contradict each other regardless of all that are not summarized. The culprit comes last.
+   */
   readonly contradiction: readonly number[];
   /**
    * The writes that the contradiction does not need, but whose value one of its operations observed. They are

@@ -55,7 +55,8 @@ export interface FaultHooks<Methods = unknown> {
    */
   readonly boundaryKinds?: readonly string[];
   /**
-   * Whether to refuse a fault, whichever service it belongs to (default: never). The service should report why.
+   * Whether to refuse a fault, whichever service it belongs to (default: never). The service should report
+   * why.
    * @internal
    */
   vetoes?(action: AnyAction): boolean;

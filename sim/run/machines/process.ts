@@ -73,8 +73,8 @@ export interface Process {
   /** Called just before the process is killed at the end of its grace period, to log what kept it alive. */
   onGraceExpired?(): void;
   /**
-   * Returns what the viewer's stage draws of the process. Only the viewer calls it, after each of the process's
-   * events. It must not change anything.
+   * Returns what the viewer's stage draws of the process. Only the viewer calls it, after each of the
+   * process's events. It must not change anything.
    */
   inspect?(): MachineView;
 }
@@ -260,7 +260,9 @@ export class ProcessHost {
     return this.machine.programRandom;
   }
 
-  /** Returns a new random stream that depends only on the seed, the process's name and which start this is. */
+  /**
+   * Returns a new random stream that depends only on the seed, the process's name and which start this is.
+   */
   forkRandom(): RandomStream {
     return this.random.fork(this.randomLabel);
   }
@@ -281,9 +283,9 @@ export class ProcessHost {
   }
 
   /**
-   * Passes an I/O boundary, at which a fault can land. The host's own system calls do this, so a runtime needs
-   * it only for effects that it adds. `target` is a path or a peer's number, and `text` is a logged line or a
-   * message's type. Throws ProcessEnded if a fault ends the process here.
+   * Passes an I/O boundary, at which a fault can land. The host's own system calls do this, so a runtime
+   * needs it only for effects that it adds. `target` is a path or a peer's number, and `text` is a logged
+   * line or a message's type. Throws ProcessEnded if a fault ends the process here.
    */
   boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
     const { world, machine } = this;
@@ -323,7 +325,9 @@ export class ProcessHost {
     throw new ProcessEnded('the process has ended');
   }
 
-  /** Calls back after a delay on the machine's clock. What the callback does has the same cause as this call. */
+  /**
+   * Calls back after a delay on the machine's clock. What the callback does has the same cause as this call.
+   */
   setTimer(delayNs: number, callback: () => unknown, cause = this.machine.cause): void {
     const { nowNs } = this.world.scheduler;
     if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };

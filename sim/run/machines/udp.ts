@@ -1,7 +1,7 @@
 /**
- * UDP over the world's datagrams (udp(7)). A datagram may be lost, duplicated, delayed or reordered, and it is
- * never split. One that reaches a machine without a socket for it is dropped, and if its sender is connected,
- * the sender gets ECONNREFUSED. All machines share one network for broadcasts and multicasts.
+ * UDP over the world's datagrams (udp(7)). A datagram may be lost, duplicated, delayed or reordered, and it
+ * is never split. One that reaches a machine without a socket for it is dropped, and if its sender is
+ * connected, the sender gets ECONNREFUSED. All machines share one network for broadcasts and multicasts.
  */
 import {
   type BindOptions,
@@ -72,7 +72,9 @@ export class UdpSocket {
     this.table.unbind(this.address, this);
   }
 
-  /** Sends the bytes, which must not change afterwards. For a broadcast or a multicast, only `to.ip` counts. */
+  /**
+   * Sends the bytes, which must not change afterwards. For a broadcast or a multicast, only `to.ip` counts.
+   */
   send(bytes: Uint8Array, to: SocketAddress): void {
     const { host, table, address } = this;
     const { port, ip = '' } = to;

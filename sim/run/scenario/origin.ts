@@ -2,11 +2,11 @@
  * A scenario's origin: the file that it came from, and how to evaluate that file again.
  *
  * A scenario that can be evaluated again gets a new instance for each run, and for each boot of a callback
- * program. A module's variables then behave like a process's memory. A scenario that was passed as an object has
- * closures that cannot be copied, so sim/pool/confirm.ts detects state that leaks through them.
+ * program. A module's variables then behave like a process's memory. A scenario that was passed as an object
+ * has closures that cannot be copied, so sim/pool/confirm.ts detects state that leaks through them.
  *
- * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }` therefore
- * has none: it is no longer built in, and a reload cannot undo its changes.
+ * The origin is a property that is not enumerable. A modified copy such as `{ ...scenario, clients: 1 }`
+ * therefore has none: it is no longer built in, and a reload cannot undo its changes.
  */
 import type { ScenarioSource } from '../../trace/run_info.ts';
 import type { CompleteScenario } from './scenario.ts';

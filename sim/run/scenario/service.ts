@@ -50,8 +50,8 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
   /** Its machines have roles such as leader and follower, which the viewer draws. */
   readonly hasRoles?: boolean;
   /**
-   * Whether explanations show all its machines as one column, without their logs, their files and the messages
-   * among them (default false). That suits a service that the program under test merely uses.
+   * Whether explanations show all its machines as one column, without their logs, their files and the
+   * messages among them (default false). That suits a service that the program under test merely uses.
    */
   readonly collapsed?: boolean;
   /** If it boots last, the workload and the faults start without waiting for it to be ready. */
@@ -235,8 +235,8 @@ export interface ServiceInstance<
    */
   damage?(): Omit<DiskDamage, 'expected'> | null;
   /**
-   * Describes the gRPC messages of a call to one of its machines, for explanations. `path` names the method, and
-   * the messages are encoded as protobuf. Returns null if it does not know the method.
+   * Describes the gRPC messages of a call to one of its machines, for explanations. `path` names the method,
+   * and the messages are encoded as protobuf. Returns null if it does not know the method.
    */
   describeCall?(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null;
   /**

@@ -54,8 +54,8 @@ export function inconclusiveReasons(runs: readonly Activity[], scope: Scope): In
 }
 
 /**
- * Returns a single run with an inconclusive verdict if its own pass is vacuous. A property that read nothing, but might
- * in another seed, is marked `not exercised`.
+ * Returns a single run with an inconclusive verdict if its own pass is vacuous. A property that read nothing,
+ * but might in another seed, is marked `not exercised`.
  */
 export function withVacuityCheck(file: RunFile): RunFile {
   const { verdict, activity } = file.info;

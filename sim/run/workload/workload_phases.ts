@@ -133,8 +133,8 @@ export class WorkloadPhases {
 
   /**
    * Adds the operations that the clients invoked from the trace event `first` on to `operations`. Returns a
-   * message if there was at least one and none succeeded, and otherwise null. A 404 or a 409 counts as a success here,
-   * because a key may be absent, or a table may exist already.
+   * message if there was at least one and none succeeded, and otherwise null. A 404 or a 409 counts as a
+   * success here, because a key may be absent, or a table may exist already.
    */
   private collectOperations(phase: Phase, first: number): StructuredMessage | null {
     const { trace, lanes } = this.world;

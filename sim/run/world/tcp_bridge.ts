@@ -40,8 +40,8 @@ function createTcp(world: World): TcpNetwork {
     return sent;
   };
   /**
-   * Delivers each message of a segment, or drops it for a reason. Their sending events are consecutive, and `last`
-   * is the last of them.
+   * Delivers each message of a segment, or drops it for a reason. Their sending events are consecutive, and
+   * `last` is the last of them.
    */
   const end = (segment: TcpSegment, last: number, reason?: number): number => {
     const outcome = reason === undefined ? 'delivered' : 'dropped';

@@ -378,7 +378,8 @@ export class World implements Topology {
    */
   stopNemesis(): void {
     this.isNemesisStopped = true;
-    // Even an event without effect would end a `run` with a condition earlier than in a replay, which lacks it.
+    // Even an event without effect would end a `run` with a condition earlier than in a replay, which lacks
+    // it.
     this.scheduler.takeOut((kind, _, a) => kind === WorldEvent.task && a === 1);
     for (const cancel of this.boundaryWaits) cancel();
   }

@@ -6,7 +6,8 @@
  * program's memory, its timers and its unfinished syncs. A program must get time, randomness and files from
  * its `Machine` only.
  *
- * If the scenario has a file, each boot takes the program from a new instance of its modules (run/scenario/origin.ts).
+ * If the scenario has a file, each boot takes the program from a new instance of its modules
+ * (run/scenario/origin.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -263,7 +264,9 @@ function renumbered(view: MachineView, group: readonly number[]): MachineView {
   return { ...view, suspicions };
 }
 
-/** In a replay that captures source lines, attributes the program's messages, logs and writes to their lines. */
+/**
+ * In a replay that captures source lines, attributes the program's messages, logs and writes to their lines.
+ */
 function withSourceLines(machine: Machine, { world: { recorder } }: ProcessHost): Machine {
   if (recorder?.hasSources !== true) return machine;
   const located =

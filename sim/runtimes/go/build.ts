@@ -68,8 +68,8 @@ const recipeVersion = 1;
 /** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
 const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
 /**
- * How much a function must run before V8 optimizes it, about 100 times its default. Go's code is large and gains
- * little, so with the default, optimizing etcd takes more CPU time than a run does.
+ * How much a function must run before V8 optimizes it, about 100 times its default. Go's code is large and
+ * gains little, so with the default, optimizing etcd takes more CPU time than a run does.
  */
 const tieringBudget = 200_000_000;
 const errorLinesMax = 20;
@@ -81,8 +81,8 @@ export function isReleased(program: string): boolean {
 }
 
 /**
- * Returns the build of a main package, which is an absolute directory or `package@version`. It blocks while Go
- * compiles. Each thread looks at the sources only once. Throws UsageError if the program cannot be built.
+ * Returns the build of a main package, which is an absolute directory or `package@version`. It blocks while
+ * Go compiles. Each thread looks at the sources only once. Throws UsageError if the program cannot be built.
  */
 export function buildGo(program: string): GoBuild {
   const build = builds.get(program) ?? withoutWatchdog(() => load(program));
@@ -142,7 +142,8 @@ function findOrCompile(
     step(`compiling ${program} with ${toolchain.version} (${packages.length} packages${caching})`);
     const startNs = process.hrtime.bigint();
     const overlayFile = writeOverlay(target, overlay, toolchain, scratch);
-    // Containers that share the cache cannot see that another's lock is alive, and may build at the same time.
+    // Containers that share the cache cannot see that another's lock is alive, and may build at the same
+    // time.
     const part = `${file}.${basename(scratch)}`;
     const args = ['build', ...buildFlags, '-overlay', overlayFile, '-o', part, target.package];
     try {

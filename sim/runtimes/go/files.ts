@@ -1,6 +1,6 @@
 /**
- * The file system calls of a Go process: WASI's, and those that overlay/syscall.go adds. They translate to the
- * world's `FileSystem`. A sync or a slow read blocks only its goroutine.
+ * The file system calls of a Go process: WASI's, and those that overlay/syscall.go adds. They translate to
+ * the world's `FileSystem`. A sync or a slow read blocks only its goroutine.
  */
 import { FileError } from '../../world/disk/inodes.ts';
 import type { FileStatus, OpenOptions } from '../../world/disk/filesystem.ts';

@@ -81,9 +81,9 @@ const optionsSchema = z
   .partial();
 
 /**
- * Runs a Go program. `program` is the directory of a main package, relative to the calling file or else to the
- * working directory, or a released one as `package@version`. Throws UsageError if the directory does not exist
- * or an option is invalid.
+ * Runs a Go program. `program` is the directory of a main package, relative to the calling file or else to
+ * the working directory, or a released one as `package@version`. Throws UsageError if the directory does not
+ * exist or an option is invalid.
  *
  * The first run builds the program with the installed Go, and throws UsageError if that fails.
  *
@@ -92,7 +92,10 @@ const optionsSchema = z
  *
  * export default scenario({
  *   machines: {
- *     nats: go('github.com/nats-io/nats-server/v2@v2.12.1', { count: 3, args: ({ name }) => ['--name', name] }),
+ *     nats: go('github.com/nats-io/nats-server/v2@v2.12.1', {
+ *       count: 3,
+ *       args: ({ name }) => ['--name', name],
+ *     }),
  *   },
  * });
  */

@@ -1,6 +1,6 @@
 /**
- * A lock between threads and processes, as a file that names its owner. It only avoids duplicate work: whatever
- * it guards must be safe without it.
+ * A lock between threads and processes, as a file that names its owner. It only avoids duplicate work:
+ * whatever it guards must be safe without it.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 
@@ -39,8 +39,8 @@ function textOf(path: string): string {
 }
 
 /**
- * Returns a process's id and, on Linux, its start time (proc_pid_stat(5)). A new container gives its processes
- * the same ids as the last one did.
+ * Returns a process's id and, on Linux, its start time (proc_pid_stat(5)). A new container gives its
+ * processes the same ids as the last one did.
  */
 function identityOf(pid: number): string {
   return `${pid} ${textOf(`/proc/${pid}/stat`).split(') ').at(-1)?.split(' ')[19] ?? ''}`;

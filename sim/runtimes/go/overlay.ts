@@ -1,9 +1,10 @@
 /**
- * The changes that connect a Go program to the simulator. They reach the compiler through `go build -overlay`,
- * so no file of the user or of Go is changed on disk, and no line of Go's own source is stored here.
+ * The changes that connect a Go program to the simulator. They reach the compiler through
+ * `go build -overlay`, so no file of the user or of Go is changed on disk, and no line of Go's own source is
+ * stored here.
  *
- * - The standard library gets the files in `overlay/`, and calls to them at the start of some functions. An edit
- *   never adds a line, so stack traces keep their line numbers.
+ * - The standard library gets the files in `overlay/`, and calls to them at the start of some functions. An
+ *   edit never adds a line, so stack traces keep their line numbers.
  * - A dependency only gets files added, for what it lacks on wasip1.
  *
  * Any change to the standard library's part recompiles every program, and changes the runs of all seeds.

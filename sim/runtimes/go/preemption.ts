@@ -5,7 +5,8 @@ import type { Script } from '../../world/script.ts';
 
 /**
  * Short stalls reorder goroutines. Long ones let a timer fire, a sync complete or a message arrive while a
- * goroutine is between two steps. The longer they are, the rarer they must be for the program to make progress.
+ * goroutine is between two steps. The longer they are, the rarer they must be for the program to make
+ * progress.
  */
 const intensities = [
   { oneIn: 4, stallMs: 0.2 },

@@ -1,7 +1,7 @@
 /**
- * One Go process: an instance of the program's module, in the simulator's own thread. Each call of the module's
- * `_start` is one turn, which ends when no goroutine can run (see scheduler.ts). To end the process, a system
- * call throws ProcessEnded through the module, and the instance is dropped.
+ * One Go process: an instance of the program's module, in the simulator's own thread. Each call of the
+ * module's `_start` is one turn, which ends when no goroutine can run (see scheduler.ts). To end the process,
+ * a system call throws ProcessEnded through the module, and the instance is dropped.
  */
 import { msg } from '../../base/message.ts';
 import { fullySimulated, type Process, type ProcessHost } from '../../run/machines/process.ts';
@@ -35,7 +35,10 @@ export interface GoStart {
 const Disposition = { default: 0, notify: 1, ignore: 2 } as const;
 const sigkill = 9;
 const sigterm = 15;
-/** SIGHUP to SIGKILL, SIGSEGV, SIGTERM and SIGSYS. Go catches the others, to no effect (see package os/signal). */
+/**
+ * SIGHUP to SIGKILL, SIGSEGV, SIGTERM and SIGSYS. Go catches the others, to no effect (see package
+ * os/signal).
+ */
 const fatalSignals = [1, 2, 3, 4, 5, 6, 7, 8, sigkill, 11, sigterm, 30];
 const sysMadvise = 28;
 const nonBlockingFlag = 4;
@@ -84,7 +87,8 @@ export class GoProcess implements Process, Kernel {
           this.exit(1);
         });
     const { exports } = new wasm.Instance(build.module, imports);
-    // Go would grow its memory in small steps, and V8 collects garbage at each. Pages cost nothing until used.
+    // Go would grow its memory in small steps, and V8 collects garbage at each. Pages cost nothing until
+    // used.
     exports.memory.grow(Math.ceil(Math.min(16 * build.bytes, 2 ** 30) / wasmPageBytes));
     memory.source = exports.memory;
     this.resume = exports._start;
@@ -136,7 +140,8 @@ export class GoProcess implements Process, Kernel {
       withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), this.resume);
     } catch (error) {
       this.host.checkRunning();
-      // Linux would send SIGSEGV. A RangeError is a bad address in a system call, or an overflow of V8's stack.
+      // Linux would send SIGSEGV. A RangeError is a bad address in a system call, or an overflow of V8's
+      // stack.
       if (!(error instanceof wasm.RuntimeError || error instanceof RangeError)) throw error;
       const site = this.siteInTrace(error.stack ?? '');
       const location = site && { location: { file: site.file, line: site.line } };

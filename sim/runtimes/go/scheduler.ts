@@ -2,8 +2,8 @@
  * Decides when the goroutines of one process run. Go's runtime does the switching, and asks here:
  *
  *     pick      which runnable goroutine is next. The seed decides
- *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, a reading of the
- *               clock or the return from a system call. A `preempt` fault decides
+ *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, a reading of
+ *               the clock or the return from a system call. A `preempt` fault decides
  *     poll      what has happened, once no goroutine can run. If nothing has, the process pauses
  *
  * A turn lasts from one pause to the next, and takes no virtual time.

@@ -2,9 +2,9 @@
  * The state of a file that the Go processes of a machine share: its advisory lock (flock(2)) and its
  * read-only mappings (mmap(2)).
  *
- * WebAssembly cannot map memory, so a mapping is a window in the process's own memory, in which every write to
- * the file is repeated. A database may map far more than its file holds, as etcd does with 10 GB. The window then
- * covers only the start of the mapping.
+ * WebAssembly cannot map memory, so a mapping is a window in the process's own memory, in which every write
+ * to the file is repeated. A database may map far more than its file holds, as etcd does with 10 GB. The
+ * window then covers only the start of the mapping.
  */
 import { msg } from '../../base/message.ts';
 import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';

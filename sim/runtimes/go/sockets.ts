@@ -1,6 +1,6 @@
 /**
- * The network calls of a Go process (see overlay/net.go): TCP and Unix stream sockets, and lookups of addresses.
- * Sockets never block. Go's poller waits for them.
+ * The network calls of a Go process (see overlay/net.go): TCP and Unix stream sockets, and lookups of
+ * addresses. Sockets never block. Go's poller waits for them.
  */
 import type { ConnectionAttempt } from '../supervision.ts';
 import { addressOf, isFormerAddress } from '../../world/dns.ts';

@@ -3,8 +3,8 @@
  * (the pclntab, described in `runtime/symtab.go`) from the process's memory. No Go code runs, so asking never
  * changes a run.
  *
- * On WebAssembly, a program counter is a function's number times 65,536 plus a block's number. A frame ends with
- * the return address into its caller:
+ * On WebAssembly, a program counter is a function's number times 65,536 plus a block's number. A frame ends
+ * with the return address into its caller:
  *
  *     sp - 8   where this function continues      sp   its locals      sp + size   where its caller continues
  */
@@ -117,7 +117,9 @@ export class Symbols {
     return this.header + this.memory.uint32(this.header + field);
   }
 
-  /** Returns the address of a `_func`. The table has pairs of a function's number and its `_func`'s offset. */
+  /**
+   * Returns the address of a `_func`. The table has pairs of a function's number and its `_func`'s offset.
+   */
   private findFunction(number: number): number | null {
     const { memory } = this;
     const table = this.table(Header.functions);

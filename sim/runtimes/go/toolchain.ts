@@ -27,8 +27,8 @@ const installHint = `Install Go ${supportedRelease} from https://go.dev/dl and a
 const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', GOTOOLCHAIN: 'local', CGO_ENABLED: '0' };
 
 /**
- * Runs `go` in a directory, and returns its standard output. Throws GoCommandError if it fails, and UsageError
- * if Go is not installed.
+ * Runs `go` in a directory, and returns its standard output. Throws GoCommandError if it fails, and
+ * UsageError if Go is not installed.
  */
 export function runGo(
   args: readonly string[],

@@ -1,8 +1,9 @@
 /**
- * Keeps Go from writing to a user's workspace. Every Go command adds missing checksums to the go.work.sum next to
- * go.work, and fails if an overlay has replaced that file and it is incomplete. So packages are listed in a copy
- * of go.work, which completes the copy's checksums. The compiler gets those through the overlay. It must use the
- * real go.work, because the module records the paths of replacements relative to that file.
+ * Keeps Go from writing to a user's workspace. Every Go command adds missing checksums to the go.work.sum
+ * next to go.work, and fails if an overlay has replaced that file and it is incomplete. So packages are
+ * listed in a copy of go.work, which completes the copy's checksums. The compiler gets those through the
+ * overlay. It must use the real go.work, because the module records the paths of replacements relative to
+ * that file.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';

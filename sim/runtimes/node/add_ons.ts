@@ -1,4 +1,6 @@
-/** Native add-ons, whose system calls would bypass the simulator. Only that of better-sqlite3 is simulated. */
+/**
+ * Native add-ons, whose system calls would bypass the simulator. Only that of better-sqlite3 is simulated.
+ */
 import { msg } from '../../base/message.ts';
 import { unavailableError } from './process.ts';
 
@@ -25,7 +27,10 @@ export function simulatedAddOnOf(filename: string): (() => object) | undefined {
   return simulatedAddOns.find(({ paths }) => paths.test(filename))?.create;
 }
 
-/** Returns the exports of the add-on at this path. Throws, and adds a warning to the run, if it is not simulated. */
+/**
+ * Returns the exports of the add-on at this path. Throws, and adds a warning to the run, if it is not
+ * simulated.
+ */
 export function loadAddOn(filename: string): object {
   const create = simulatedAddOnOf(filename);
   if (create === undefined) throw addOnError(filename);

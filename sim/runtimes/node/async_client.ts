@@ -2,7 +2,9 @@
 import type { Client, RequestOptions, RequestResult } from '../../run/workload/clients.ts';
 import type { refused } from '../../run/machines/process.ts';
 
-/** The global `AbortSignal`. It is looked up, so that detcd's types also compile without Node's or the DOM's. */
+/**
+ * The global `AbortSignal`. It is looked up, so that detcd's types also compile without Node's or the DOM's.
+ */
 export type OperationSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
   ? Signal
   : unknown;

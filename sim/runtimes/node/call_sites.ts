@@ -1,9 +1,9 @@
 /**
  * Finds the line of the user's program behind a system call, in a replay that captures source lines.
  *
- * The current stack often has only a library's frames, because a client such as gRPC's sends a request several
- * promises after the program asked for it. So each asynchronous resource remembers the stack that created it, and
- * the resource that was running then:
+ * The current stack often has only a library's frames, because a client such as gRPC's sends a request
+ * several promises after the program asked for it. So each asynchronous resource remembers the stack that
+ * created it, and the resource that was running then:
  *
  *     await etcd.put()  <-  promise in etcd3  <-  promise in grpc-js  <-  the current stack
  *
@@ -55,7 +55,9 @@ export function trackCallSites(): () => void {
   return () => void (--users === 0 && hook.disable());
 }
 
-/** Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller. */
+/**
+ * Wraps the completion of a simulated operation, such as a file's write, so that it belongs to its caller.
+ */
 export function keepOrigin<Args extends unknown[]>(
   work: (...args: Args) => unknown,
 ): (...args: Args) => void {
@@ -70,7 +72,9 @@ export function keepOrigin<Args extends unknown[]>(
   };
 }
 
-/** The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted. */
+/**
+ * The system calls whose effects an explanation can show. Formatting a stack for the others would be wasted.
+ */
 const shownCalls = /^(?:log|print|note|write|file|fsync|beginOperation|beginStatement|beginCall|operation)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */

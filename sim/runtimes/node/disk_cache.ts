@@ -63,7 +63,10 @@ export function cachedOnDisk<Result>(
   return result;
 }
 
-/** Deletes the entries in a directory that are too old, and then the oldest until the rest fit in `keptBytesMax`. */
+/**
+ * Deletes the entries in a directory that are too old, and then the oldest until the rest fit in
+ * `keptBytesMax`.
+ */
 export function pruneCache(parent: string, nowMs: number, keptBytesMax = bytesMax): void {
   const entries = readdirSync(parent)
     .filter((name) => /^[\da-f]{64}(?:\.\d+-\d+)?$/.test(name))

@@ -103,8 +103,8 @@ export class EventLoop implements ActiveHandle {
   }
 
   /**
-   * Node numbers each timer, and announces the number before each callback. That lets the trace give a callback
-   * the cause of the code that set its timer, although all timers share one wake-up call.
+   * Node numbers each timer, and announces the number before each callback. That lets the trace give a
+   * callback the cause of the code that set its timer, although all timers share one wake-up call.
    */
   private causalHooks() {
     const { send } = this.process.system;
@@ -277,7 +277,9 @@ function dispatcherFor(name: (typeof timerFunctionNames)[number]): Callback {
   return Object.defineProperty(dispatch, 'name', { value: name });
 }
 
-/** Routes the global timer functions, `node:timers` and `AbortSignal.timeout` to the current process's loop. */
+/**
+ * Routes the global timer functions, `node:timers` and `AbortSignal.timeout` to the current process's loop.
+ */
 export function installTimers(): void {
   const functions = Object.fromEntries(timerFunctionNames.map((name) => [name, dispatcherFor(name)]));
   Object.assign(globalThis, functions);

@@ -6,7 +6,7 @@
  * programs patch `Array.prototype`, `Date.now` or `http.Server.prototype.emit` in the same objects. So the
  * patches are swapped whenever another process is about to run:
  *
- *     a's turns -> compare the shared objects with their snapshots -> undo a's patches -> redo b's -> b's turns
+ *     a's turns -> compare the shared objects with snapshots -> undo a's patches -> redo b's -> b's turns
  *
  * An assignment cannot be intercepted, so it is found by that comparison. To keep it short, it covers only
  * what the process can reach: the language's core, the built-in modules that it has loaded, and the globals
@@ -155,7 +155,9 @@ export function switchTo(process: NodeProcess | null): void {
   active = next;
 }
 
-/** Restores every shared object, including those that a program has reached in a way that was not foreseen. */
+/**
+ * Restores every shared object, including those that a program has reached in a way that was not foreseen.
+ */
 export function restoreSharedObjects(): void {
   switchTo(null);
   for (const { object, original } of watched.values())
@@ -163,8 +165,8 @@ export function restoreSharedObjects(): void {
 }
 
 /**
- * Runs the runtime's own work, such as a compiler, as if no process existed. It sees no patches and draws none
- * of a process's random numbers, so it may be skipped in a later run.
+ * Runs the runtime's own work, such as a compiler, as if no process existed. It sees no patches and draws
+ * none of a process's random numbers, so it may be skipped in a later run.
  */
 export function outsideProcesses<Result>(work: () => Result): Result {
   const overlay = active;
@@ -230,8 +232,9 @@ function isWorthWatching(value: unknown): value is object {
 }
 
 /**
- * Watches an object's own setters, whose effect no comparison of values would find. Node has two kinds. A lazy
- * one, such as that of `TextEncoder`, replaces itself on first use. Others keep their value in a variable.
+ * Watches an object's own setters, whose effect no comparison of values would find. Node has two kinds. A
+ * lazy one, such as that of `TextEncoder`, replaces itself on first use. Others keep their value in a
+ * variable.
  */
 function watchAccessors(object: object): void {
   // A prototype's setters are for its instances.
@@ -326,8 +329,8 @@ export function reachLanguageCore(process: NodeProcess): void {
     const constructors = [Object, Function, Array, String, Number, Boolean, RegExp, Promise, Error, Buffer];
     return [globalThis, ...constructors, ...samples.map((each) => getPrototypeOf(each))];
   });
-  // A computed name or an instance leads to the rest of the language. Comparing it at every switch would be too
-  // slow, so it is only restored when the run ends.
+  // A computed name or an instance leads to the rest of the language. Comparing it at every switch would be
+  // too slow, so it is only restored when the run ends.
   if (groups.has('intrinsics')) return;
   const load = (): unknown[] =>
     (runInNewContext('Object.getOwnPropertyNames(this)') as string[])

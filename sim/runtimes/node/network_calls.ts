@@ -84,7 +84,9 @@ function tcpCalls(process: RemoteProcess) {
     },
     subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
     write: (id: number, bytes: Uint8Array): void => streams.get(id)?.write(bytes),
-    /** The room in the send buffer, or -1 if a write is pending. A `drain` or an `error` event then follows. */
+    /**
+     * The room in the send buffer, or -1 if a write is pending. A `drain` or an `error` event then follows.
+     */
     writableBytes(id: number): number {
       const stream = streams.get(id);
       return stream?.isDrained === true ? stream.socket.writableBytes : -1;

@@ -1,6 +1,6 @@
 /**
- * The `process` and `console` objects of a simulated process. Where Node's JavaScript checks the arguments of a
- * method, each process has its own instance of that code, over replacements for the native methods.
+ * The `process` and `console` objects of a simulated process. Where Node's JavaScript checks the arguments of
+ * a method, each process has its own instance of that code, over replacements for the native methods.
  *
  * Every process runs as the unprivileged user `node`, and reports constant figures for memory and CPU time.
  */
@@ -393,8 +393,8 @@ export function consoleOf(process: NodeProcess): object {
 export function installProcessObject(): void {
   defineBuiltin('process', (process) => process.api);
   defineBuiltin('console', (process) => process.own(consoleOf));
-  // Node's shared modules warn through the thread's own `process`. They emit most warnings only once per thread,
-  // so passing those on would make a run depend on earlier runs.
+  // Node's shared modules warn through the thread's own `process`. They emit most warnings only once per
+  // thread, so passing those on would make a run depend on earlier runs.
   const emitWarning = (warning: unknown): void => {
     const api = currentOrNone()?.api as Partial<NodeJS.Process> | undefined;
     if (warning instanceof Error && warning.name === 'MaxListenersExceededWarning')

@@ -17,7 +17,10 @@ declare const argumentTypes: unique symbol;
 /** The id of a callback that a process has registered in the worker thread. */
 export type CallbackId<Args extends readonly unknown[] = []> = number & { readonly [argumentTypes]: Args };
 
-/** A call by name, with its arguments. `site` is the stack frame of the user's code behind it, if it is captured. */
+/**
+ * A call by name, with its arguments. `site` is the stack frame of the user's code behind it, if it is
+ * captured.
+ */
 export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
 
 /** The entry module, arguments and environment of a process. */

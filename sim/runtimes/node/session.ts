@@ -194,7 +194,9 @@ export class WorkerSession {
     return thread.call(turnMsMax, (worker) => worker.turn(...args), served);
   }
 
-  /** Gives a process that has not run yet a real thread to itself. Throws UsageError if there are too many. */
+  /**
+   * Gives a process that has not run yet a real thread to itself. Throws UsageError if there are too many.
+   */
   borrowThread(process: number): void {
     if (this.borrowed.size >= borrowedThreadsMax)
       throw new UsageError(

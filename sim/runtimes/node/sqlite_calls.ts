@@ -3,8 +3,8 @@
  * statements, and share the pages of the WAL index (the `-shm` file), which the processes of a machine map
  * into their memory.
  *
- * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process to open
- * a database truncates the index and rebuilds it.
+ * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process
+ * to open a database truncates the index and rebuilds it.
  */
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { type PendingStatement, SqlSession } from '../../run/machines/sql.ts';

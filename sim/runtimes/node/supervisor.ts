@@ -21,7 +21,10 @@ type RuntimeContext = Pick<ServiceContext, 'world' | 'injector'>;
 /** The runtime of one `node()` service or workload in one run. */
 export class NodeRuntime implements Runtime {
   readonly name = 'node';
-  /** SIGSTOP makes epoll_wait fail with EINTR (signal(7)), and libuv runs the due timers before it polls again. */
+  /**
+   * SIGSTOP makes epoll_wait fail with EINTR (signal(7)), and libuv runs the due timers before it polls
+   * again.
+   */
   readonly firesTimersFirst = true;
   readonly supervision: Supervision;
   private readonly executable: Executable;
@@ -64,8 +67,8 @@ export class NodeRuntime implements Runtime {
       exit: (given, thrown, bySignal = false) => {
         const code = task.isThread ? given : given & 255;
         if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
-        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit code
-        // is its parent's concern.
+        // After SIGTERM, any way of ending is no worse than the SIGKILL that would follow. A child's exit
+        // code is its parent's concern.
         if (!this.mayFail && !host.isTerminating && (task.parent === null || thrown !== undefined))
           reportExit(host, this.supervision.hadFaults(bootNs), this.hint, code, thrown);
         task.end(code, bySignal);

@@ -141,8 +141,8 @@ export class ThreadGroup {
 }
 
 /**
- * Each real thread has its own object for a shared buffer, so identity says nothing. No other thread runs now,
- * so this can change a byte through one and look for the change through the other.
+ * Each real thread has its own object for a shared buffer, so identity says nothing. No other thread runs
+ * now, so this can change a byte through one and look for the change through the other.
  */
 function isSameWord(one: Futex, other: Futex): boolean {
   if (one.byteOffset !== other.byteOffset) return false;

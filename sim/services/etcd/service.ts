@@ -53,9 +53,9 @@ export interface EtcdOptions extends MemberSettings {
   readonly knobs?: Knobs | 'drawn';
   /**
    * Runs upstream etcd, the Go program, instead of detcd's own (default: detcd's own). It needs Go, and works
-   * only in Node. A version is a release such as `v3.6.18`, one of `3.5`, `3.6` and `3.7` for the release that
-   * detcd is tested with, or the path of a checkout, relative to the working directory. A list gives each member
-   * its own version, and further machines get the last. `--etcd` overrides it.
+   * only in Node. A version is a release such as `v3.6.18`, one of `3.5`, `3.6` and `3.7` for the release
+   * that detcd is tested with, or the path of a checkout, relative to the working directory. A list gives
+   * each member its own version, and further machines get the last. `--etcd` overrides it.
    */
   readonly version?: string | readonly string[];
   /** Further versions of upstream etcd, which `nemesis.upgrade` can install (default: none). */
@@ -200,8 +200,8 @@ export type UpstreamFactory = (
 ) => EtcdInstance;
 
 /**
- * The context of an etcd service. Only `withUpstream` supplies the factory, which keeps the Go runtime out of the
- * viewer.
+ * The context of an etcd service. Only `withUpstream` supplies the factory, which keeps the Go runtime out of
+ * the viewer.
  */
 export type EtcdContext = ServiceContext & { readonly createUpstream?: UpstreamFactory };
 

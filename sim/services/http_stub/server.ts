@@ -28,7 +28,9 @@ export function serveConnection(socket: TcpSocket, exchange: Exchange): void {
   const writeStatus = (status: number, isLast: boolean): void =>
     stream.write(formatResponse({ method: 'GET', isLast }, { status, headers: {}, body: '' }));
 
-  /** Returns false while it is too early to tell whether the client speaks TLS, or if it has been rejected. */
+  /**
+   * Returns false while it is too early to tell whether the client speaks TLS, or if it has been rejected.
+   */
   const shakeHands = (): boolean => {
     const parsed = parseHello(firstBytes);
     if (parsed === 'incomplete' && !hasClientEnded) return false;

@@ -1,6 +1,7 @@
 /**
- * The servers of one `postgres()` in one run, and what an operator's tooling would do for them. All start from
- * the data directory that the setup left. It was shut down cleanly, so it is a base backup for the replicas.
+ * The servers of one `postgres()` in one run, and what an operator's tooling would do for them. All start
+ * from the data directory that the setup left. It was shut down cleanly, so it is a base backup for the
+ * replicas.
  *
  * A failover works as in a managed service:
  *

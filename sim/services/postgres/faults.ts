@@ -49,7 +49,8 @@ export function replicationFaults(failover: boolean): CustomFault[] {
     describe: ({ machine }, nameOf) =>
       msg('postgres/promote', 'fail over to {machine}', { machine: nameOf(machine) }),
     ...(failover && {
-      // After a failover, the replicas start from the setup's data again. No failover manager would promote one.
+      // After a failover, the replicas start from the setup's data again. No failover manager would promote
+      // one.
       draw: ({ streaming, failovers }: Cluster, { random }: DrawOptions) =>
         streaming.length === 0 || failovers > 0 ? null : { machine: random.pick(streaming) },
     }),

@@ -2,9 +2,9 @@
  * Runs the user's migration program as a step of the setup, in a run of its own that has only the server and
  * the program, and no faults.
  *
- * Its result depends on the files that it reads, and those are known only afterwards. So the image is kept with
- * the state of each real file and directory that the program looked up, and is used while they are unchanged.
- * It is kept only in this thread, because installed packages are not among them.
+ * Its result depends on the files that it reads, and those are known only afterwards. So the image is kept
+ * with the state of each real file and directory that the program looked up, and is used while they are
+ * unchanged. It is kept only in this thread, because installed packages are not among them.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';

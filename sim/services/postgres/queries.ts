@@ -112,7 +112,8 @@ export class Queries {
       try {
         return this.clientOf(this.targetOf(server, 'live'), database).query(sql, parameters);
       } catch (error) {
-        // The programs may also have used up all connections. A copy has neither their locks nor their sessions.
+        // The programs may also have used up all connections. A copy has neither their locks nor their
+        // sessions.
         const code = error instanceof StatementError ? error.fields?.code : undefined;
         if (code !== lockTimeoutCode && code !== '53300') throw error;
       }

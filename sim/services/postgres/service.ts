@@ -74,8 +74,9 @@ const optionsSchema = z
   .partial();
 
 /**
- * A PostgreSQL server on port 5432, optionally with streaming replicas. It needs the package `@detcd/postgres`.
- * Throws UsageError for an invalid option, and at the start of a run if the engine is missing or the setup fails.
+ * A PostgreSQL server on port 5432, optionally with streaming replicas. It needs the package
+ * `@detcd/postgres`. Throws UsageError for an invalid option, and at the start of a run if the engine is
+ * missing or the setup fails.
  *
  * @example
  * import { node, none, postgres, scenario } from 'detcd';

@@ -1,11 +1,11 @@
 /**
- * Prepares the data directory that every seed starts from. Each step takes an image of the files, runs a server
- * on it in a world of its own, shuts it down and captures the next image:
+ * Prepares the data directory that every seed starts from. Each step takes an image of the files, runs a
+ * server on it in a world of its own, shuts it down and captures the next image:
  *
  *     initdb  ->  the user and the database  ->  the user's SQL or program  ->  ...
  *
- * Each image is cached under the content of all steps up to it, so a changed file repeats only the later steps.
- * No step depends on the run's seed, and the clocks show the day before the run.
+ * Each image is cached under the content of all steps up to it, so a changed file repeats only the later
+ * steps. No step depends on the run's seed, and the clocks show the day before the run.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -34,8 +34,8 @@ interface Script {
 }
 
 /**
- * Returns the files of the service `name` after these steps, whose paths must be absolute. Throws UsageError if
- * a step fails or the server rejects a setting.
+ * Returns the files of the service `name` after these steps, whose paths must be absolute. Throws UsageError
+ * if a step fails or the server rejects a setting.
  */
 export function prepareImage(name: string, options: ServerOptions, steps: readonly SetupStep[]): FileImage {
   const engine = loadEngine('postgres');

@@ -1,6 +1,6 @@
 /**
- * The lexical structure of Postgres' SQL, as far as it takes to find the placeholders of a statement and to split
- * a script into statements as psql does. Both must skip strings, quoted names and comments.
+ * The lexical structure of Postgres' SQL, as far as it takes to find the placeholders of a statement and to
+ * split a script into statements as psql does. Both must skip strings, quoted names and comments.
  */
 
 /** A statement of a script. */

@@ -1,16 +1,16 @@
 /**
- * Follows a client's connection to Postgres and traces its statements. It only observes the bytes, so it works
- * for any driver and runtime.
+ * Follows a client's connection to Postgres and traces its statements. It only observes the bytes, so it
+ * works for any driver and runtime.
  *
  * The client sends batches, and the server ends its response to each with ReadyForQuery:
  *
  *     startup      StartupMessage, passwords         Authentication..., BackendKeyData, ReadyForQuery
- *     simple       Query                             rows and CommandComplete for each statement, ReadyForQuery
+ *     simple       Query                             rows and CommandComplete per statement, ReadyForQuery
  *     extended     Parse, Bind, Execute, ..., Sync   the same for each Execute, ReadyForQuery
  *
- * A batch's statements end only at ReadyForQuery, because an implicit transaction can still fail to commit after
- * CommandComplete. After an error, the server skips the rest of the batch. Password messages are never decoded.
- * If the bytes violate the protocol, the tap stops.
+ * A batch's statements end only at ReadyForQuery, because an implicit transaction can still fail to commit
+ * after CommandComplete. After an error, the server skips the rest of the batch. Password messages are never
+ * decoded. If the bytes violate the protocol, the tap stops.
  */
 import { PostgresDecoder } from '../../protocols/postgres.ts';
 import type { PendingStatement, SqlSession } from '../../run/machines/sql.ts';
@@ -71,7 +71,9 @@ export class StatementTap implements ConnectionTap {
   private readonly responses = new PostgresDecoder();
   private readonly prepared = new Map<string, Prepared>();
   private readonly portals = new Map<string, Portal>();
-  /** The batches without a complete response, oldest first. The last is the one that the client is sending. */
+  /**
+   * The batches without a complete response, oldest first. The last is the one that the client is sending.
+   */
   private readonly batches: Batch[] = [{ executions: [], described: [], completed: 0 }];
   private state: 'starting' | 'started' | 'stopped' = 'starting';
   /** The stream offsets at which the next statement and the next result start. */

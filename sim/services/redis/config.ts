@@ -1,6 +1,6 @@
 /**
- * The options of `redis()`, and the configuration files that they become. A machine starts with these files on
- * its disk. From then on they belong to Valkey, which rewrites them after a failover.
+ * The options of `redis()`, and the configuration files that they become. A machine starts with these files
+ * on its disk. From then on they belong to Valkey, which rewrites them after a failover.
  */
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
@@ -15,18 +15,21 @@ export type RedisDirectives = Readonly<Record<string, string | number | boolean 
 
 /** Options of `redis`. */
 export interface RedisOptions {
-  /** The number of replicas, each on a machine of its own (default 0). The first machine starts as the primary. */
+  /**
+   * The number of replicas, each on a machine of its own (default 0). The first machine starts as the
+   * primary.
+   */
   readonly replicas?: number;
   /**
-   * The number of Sentinels (default 0). They share the servers' machines, and any further ones get their own.
-   * They monitor `mymaster` with a majority as the quorum.
+   * The number of Sentinels (default 0). They share the servers' machines, and any further ones get their
+   * own. They monitor `mymaster` with a majority as the quorum.
    */
   readonly sentinels?: number;
   /** The password of the servers (default: none). The Sentinels themselves have none. */
   readonly password?: string;
   /**
-   * Directives of valkey.conf, such as `{ appendonly: true, appendfsync: 'always' }`. The defaults are Valkey's
-   * own, so the data is saved only in occasional RDB snapshots.
+   * Directives of valkey.conf, such as `{ appendonly: true, appendfsync: 'always' }`. The defaults are
+   * Valkey's own, so the data is saved only in occasional RDB snapshots.
    */
   readonly config?: RedisDirectives;
   /**
@@ -130,8 +133,8 @@ export function aofDirectoryOf({ config }: RedisSettings): string {
 const sentinelIdOf = (machine: number): string => String(machine).padStart(40, '0');
 
 /**
- * Returns the configuration file of the Sentinel on machine `own`. It already lists the replicas and the other
- * Sentinels, as in a deployment that has been running, because discovering them takes up to 10 s.
+ * Returns the configuration file of the Sentinel on machine `own`. It already lists the replicas and the
+ * other Sentinels, as in a deployment that has been running, because discovering them takes up to 10 s.
  */
 export function sentinelConfig(
   { password, sentinelConfig: given }: RedisSettings,

@@ -1,15 +1,15 @@
 /**
  * The servers and Sentinels of one run. They are unmodified programs, so their state is read from their logs.
- * A line's prefix has the role of its process: M for a primary, S for a replica, X for a Sentinel, and C for a
- * child that saves the data.
+ * A line's prefix has the role of its process: M for a primary, S for a replica, X for a Sentinel, and C for
+ * a child that saves the data.
  *
  *     7:S 01 Jan 2024 00:00:01.250 * Connecting to PRIMARY 10.0.0.1:6379
  *
- * A power loss can leave garbage at the end of an append-only file. Valkey then refuses to start, and asks for
- * `valkey-check-aof --fix`. The next start runs that instead of the server, as an operator would.
+ * A power loss can leave garbage at the end of an append-only file. Valkey then refuses to start, and asks
+ * for `valkey-check-aof --fix`. The next start runs that instead of the server, as an operator would.
  *
- * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed primary
- * which still considers itself one ranks below its successor.
+ * Valkey has no terms. A primary's epoch counts the promotions in the run up to its own, so that a deposed
+ * primary which still considers itself one ranks below its successor.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -171,7 +171,9 @@ export class Deployment {
     return instances;
   }
 
-  /** Replication, monitoring and the queries of checks are not traced. A workload records its own operations. */
+  /**
+   * Replication, monitoring and the queries of checks are not traced. A workload records its own operations.
+   */
   private traceClients(machine: number, port: number): void {
     const { world } = this;
     tapConnections(world, { machine, port }, (client, localPort) => {

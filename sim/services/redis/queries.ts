@@ -1,4 +1,6 @@
-/** The commands that a scenario's `check` sends. The programs have stopped by then, and the servers still run. */
+/**
+ * The commands that a scenario's `check` sends. The programs have stopped by then, and the servers still run.
+ */
 import * as z from 'zod';
 import { type ByteString, fromText, toBytes, toText } from '../../../core/base/bytes.ts';
 import { checkInput, UsageError } from '../../base/input.ts';

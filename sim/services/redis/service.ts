@@ -15,9 +15,9 @@ import { type RedisState, stateOf } from './queries.ts';
 const failoverRecoveryMs = 15_000;
 
 /**
- * A Valkey server on port 6379, optionally with replicas and with Sentinels of `mymaster` on port 26379. It needs
- * the package `@detcd/valkey`. Throws UsageError for an invalid option, and at the start of a run if the engine is
- * missing or rejects the configuration.
+ * A Valkey server on port 6379, optionally with replicas and with Sentinels of `mymaster` on port 26379. It
+ * needs the package `@detcd/valkey`. Throws UsageError for an invalid option, and at the start of a run if
+ * the engine is missing or rejects the configuration.
  *
  * @example
  * import { node, redis, scenario } from 'detcd';

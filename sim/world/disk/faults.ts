@@ -330,8 +330,8 @@ export class Atlas {
     for (const kind of listOf(kinds)) {
       const failureMode = failureModeOfDamage[kind];
       if (failureMode === 'delays') continue;
-      // Keep each member's worst failure mode. A member that has lost entries and is also stopped may restart, and
-      // the entries are then still missing.
+      // Keep each member's worst failure mode. A member that has lost entries and is also stopped may
+      // restart, and the entries are then still missing.
       for (const member of members) {
         if (severity[failureMode] > severity[failureModes.get(member) ?? 'delays'])
           failureModes.set(member, failureMode);

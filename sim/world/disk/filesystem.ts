@@ -129,7 +129,8 @@ const sizeOf = (file: VirtualFile): number => inodeOf(file).lowerFile?.size ?? f
  */
 export class FileSystem {
   /**
-   * Observes each write of the process. `path` has no leading slash, and `bytes` is valid only during the call.
+   * Observes each write of the process. `path` has no leading slash, and `bytes` is valid only during the
+   * call.
    * @internal
    */
   onWrite: ((path: string, offsetBytes: number, bytes: Uint8Array) => void) | null = null;
@@ -352,8 +353,9 @@ export class FileSystem {
   // --- Record locks
 
   /**
-   * Locks or unlocks a range of a file, as fcntl(2) does with F_SETLK. Returns false if another process holds a
-   * conflicting lock. The process loses its locks on a file when it closes any descriptor of that file, or ends.
+   * Locks or unlocks a range of a file, as fcntl(2) does with F_SETLK. Returns false if another process holds
+   * a conflicting lock. The process loses its locks on a file when it closes any descriptor of that file, or
+   * ends.
    */
   lockRange(descriptor: number, lock: RecordLock): boolean {
     const { node, options } = this.openFile(descriptor, 'fcntl');

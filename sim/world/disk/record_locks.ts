@@ -1,13 +1,15 @@
 /**
- * The advisory byte-range locks of fcntl(2). They belong to a process, not to a descriptor, and live only in the
- * kernel's memory. A new lock replaces whatever its owner held in that range:
+ * The advisory byte-range locks of fcntl(2). They belong to a process, not to a descriptor, and live only in
+ * the kernel's memory. A new lock replaces whatever its owner held in that range:
  *
  *     held       [0, 10) read
  *     request    [4, 6) write
  *     result     [0, 4) read, [4, 6) write, [6, 10) read
  */
 
-/** A lock on the bytes from `start` up to `end`, which may be Infinity. As a request, `unlock` releases them. */
+/**
+ * A lock on the bytes from `start` up to `end`, which may be Infinity. As a request, `unlock` releases them.
+ */
 export interface RecordLock {
   /** Any number of processes may hold a `read` lock. A `write` lock excludes all others. */
   readonly type: 'read' | 'write' | 'unlock';

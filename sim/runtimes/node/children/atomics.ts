@@ -1,4 +1,6 @@
-/** `Atomics.wait`, `waitAsync` and `notify` in virtual time. task_threads.ts describes how threads take turns. */
+/**
+ * `Atomics.wait`, `waitAsync` and `notify` in virtual time. task_threads.ts describes how threads take turns.
+ */
 import { msg } from '../../../base/message.ts';
 import { type Callback, current, currentOrNone, locationOf, notSimulatedStub, replace } from '../process.ts';
 import type { TaskCalls } from '../tasks.ts';
@@ -21,8 +23,9 @@ const limitOf = (given: unknown): number =>
   Number.isNaN(Number(given)) ? Infinity : Math.max(0, Number(given));
 
 /**
- * Replaces the functions. Each first calls the original in a way that cannot block, which checks the arguments
- * and compares the value. `suspend` ends a worker thread's turn and blocks until the thread is woken.
+ * Replaces the functions. Each first calls the original in a way that cannot block, which checks the
+ * arguments and compares the value. `suspend` ends a worker thread's turn and blocks until the thread is
+ * woken.
  */
 export function installAtomics(suspend: () => WaitResult): void {
   replace(Atomics, 'wait', (real) => (words: Words, index: unknown, value: unknown, timeout: unknown) => {

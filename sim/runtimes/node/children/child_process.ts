@@ -52,7 +52,10 @@ const takesValue = /^(?:-[erpC]|-pe|--(?:eval|print|require|import|conditions|ti
 
 const isNode = (file: string): boolean => posix.basename(file) === 'node';
 
-/** Returns a file name for code that was given as text. Its syntax decides its format, not the project's `type`. */
+/**
+ * Returns a file name for code that was given as text. Its syntax decides its format, not the project's
+ * `type`.
+ */
 export const evalName = (source: string): string =>
   `[eval].${/^\s*(?:import|export)\s/m.test(source) ? 'mjs' : 'cjs'}`;
 
@@ -219,7 +222,9 @@ class SharedPort {
   }
 }
 
-/** Makes a worker bind the port itself when the primary's response arrives, where Node would pass a handle. */
+/**
+ * Makes a worker bind the port itself when the primary's response arrives, where Node would pass a handle.
+ */
 function withOwnListeners(utils: Readonly<Record<'sendHelper', Callback>>): object {
   const sendHelper = (target: unknown, message: ServerQuery, handle: unknown, then: Callback): unknown => {
     if (message.act !== 'queryServer') return utils.sendHelper(target, message, handle, then);
@@ -259,7 +264,9 @@ function load(process: NodeProcess, id: string): unknown {
   return instances.get(id);
 }
 
-/** Does what Node does before it runs a child's script: it connects stdin, the IPC channel and the cluster. */
+/**
+ * Does what Node does before it runs a child's script: it connects stdin, the IPC channel and the cluster.
+ */
 function connectToParent(process: NodeProcess): void {
   const { api, spec } = process;
   const { env = {} } = api;

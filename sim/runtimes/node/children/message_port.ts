@@ -1,7 +1,7 @@
 /**
  * `MessageChannel`, `MessagePort` and `BroadcastChannel`. Node's native ports would deliver in real time, so
- * these send through the simulation's thread (task_ports.ts). Values are copied by the real structured clone, so
- * shared buffers stay shared.
+ * these send through the simulation's thread (task_ports.ts). Values are copied by the real structured clone,
+ * so shared buffers stay shared.
  */
 import type { EventEmitter } from 'node:events';
 import { types } from 'node:util';
@@ -11,7 +11,9 @@ import { type ActiveHandle, type Callback, current, notSimulatedStub } from '../
 import type { PortMessage } from '../task_ports.ts';
 import type { TaskCalls } from '../tasks.ts';
 
-/** Node's hybrid of EventTarget and EventEmitter, and the symbols of the methods that a subclass may override. */
+/**
+ * Node's hybrid of EventTarget and EventEmitter, and the symbols of the methods that a subclass may override.
+ */
 const { NodeEventTarget, defineEventHandler, ...hooks } = requireInternal('internal/event_target') as {
   readonly NodeEventTarget: new () => EventTarget & Pick<EventEmitter, 'on' | 'emit'>;
   readonly defineEventHandler: (prototype: object, name: string) => void;

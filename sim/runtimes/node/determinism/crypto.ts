@@ -1,7 +1,7 @@
 /**
- * Makes the functions of `node:crypto` and `crypto.subtle` that use OpenSSL's randomness follow the seed. Most
- * call Node's own function first, which validates the arguments, and then replace its result (keys.ts). If
- * that is not possible, the run gets a warning, which detcd also shows when two runs diverge.
+ * Makes the functions of `node:crypto` and `crypto.subtle` that use OpenSSL's randomness follow the seed.
+ * Most call Node's own function first, which validates the arguments, and then replace its result (keys.ts).
+ * If that is not possible, the run gets a warning, which detcd also shows when two runs diverge.
  */
 import crypto, { type KeyObject, type webcrypto } from 'node:crypto';
 import { types } from 'node:util';

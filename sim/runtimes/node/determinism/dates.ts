@@ -210,8 +210,8 @@ export function installLocale(global: typeof globalThis): void {
 }
 
 /**
- * `readline` joins CR and LF only if they arrive within `crlfDelay`, and keeps its own copy of `Date.now`. Call
- * this before `readline` loads.
+ * `readline` joins CR and LF only if they arrive within `crlfDelay`, and keeps its own copy of `Date.now`.
+ * Call this before `readline` loads.
  */
 export function installReadlineClock(): void {
   const id = 'internal/readline/interface';

@@ -1,7 +1,7 @@
 /**
  * `performance` and `node:perf_hooks`. Each process gets its own instance of Node's modules, on its machine's
- * clock, so marks, measures and observers work as in Node. No virtual time passes while code runs, so the event
- * loop always appears idle. Observers get no entries from Node itself, such as those of GC or HTTP.
+ * clock, so marks, measures and observers work as in Node. No virtual time passes while code runs, so the
+ * event loop always appears idle. Observers get no entries from Node itself, such as those of GC or HTTP.
  */
 import perfHooks from 'node:perf_hooks';
 import { builtinOf, defineBuiltin } from '../builtins.ts';

@@ -1,6 +1,6 @@
 /**
- * `node:module` for one process. `require` takes the same route as in Node, and each step is looked up when it
- * is needed, because instrumentation and compilers replace them:
+ * `node:module` for one process. `require` takes the same route as in Node, and each step is looked up when
+ * it is needed, because instrumentation and compilers replace them:
  *
  *     Module.prototype.require -> Module._load -> Module._resolveFilename
  *       -> Module.prototype.load -> Module._extensions[extension] -> Module.prototype._compile

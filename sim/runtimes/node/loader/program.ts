@@ -192,7 +192,9 @@ function installDynamicImport(): void {
   });
 }
 
-/** Installs the loader's hooks and starts the isolation. Call it after all other changes to shared objects. */
+/**
+ * Installs the loader's hooks and starts the isolation. Call it after all other changes to shared objects.
+ */
 export function installModules(): void {
   defineBuiltin('module', (process) => loaderOf(process).Module);
   for (const name of ['process', 'console'])

@@ -9,7 +9,9 @@ const uv = internalBinding('uv') as Readonly<Record<string, number>>;
 /** Returns libuv's negative number for an error code such as `EPIPE`. */
 export const errno = (code: string): number => uv[`UV_${code}`] as number;
 
-/** Like `net.isIP`. That module cannot be imported yet, because it must load after its bindings are replaced. */
+/**
+ * Like `net.isIP`. That module cannot be imported yet, because it must load after its bindings are replaced.
+ */
 export const { isIP } = requireInternal('internal/net') as { readonly isIP: (text: string) => 0 | 4 | 6 };
 
 /** Returns the usual spelling of an IP address. An IPv4-mapped address becomes the IPv4 one. */
@@ -23,7 +25,9 @@ export function isOwnAddress({ spec }: NodeProcess, ip: string): boolean {
   return isWildcard(ip) || isLoopback(ip) || ip === addressOf(spec.machine);
 }
 
-/** Returns where a connection or a datagram to this address goes. A wildcard stands for loopback, as on Linux. */
+/**
+ * Returns where a connection or a datagram to this address goes. A wildcard stands for loopback, as on Linux.
+ */
 export function destinationOf(process: NodeProcess, given: string, port: number): SocketAddress {
   const normalized = normalize(given);
   const ip = isWildcard(normalized) ? (normalized === '::' ? '::1' : '127.0.0.1') : normalized;

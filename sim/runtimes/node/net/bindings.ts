@@ -32,7 +32,9 @@ function replaceIn<Members extends object>(
   return originals;
 }
 
-/** Call this after the timers are simulated and before any of these modules loads: they keep what they find. */
+/**
+ * Call this after the timers are simulated and before any of these modules loads: they keep what they find.
+ */
 export function installNetwork(): void {
   const loaded = Reflect.get(thread, 'moduleLoadList') as string[];
   assert(!loaded.includes('NativeModule net'), 'node:net was loaded before its bindings were replaced');

@@ -1,6 +1,6 @@
 /**
- * Adapts the native state of Node's HTTP/1 parsers, which would otherwise carry real time and earlier runs into
- * a process:
+ * Adapts the native state of Node's HTTP/1 parsers, which would otherwise carry real time and earlier runs
+ * into a process:
  *
  * - A server's list of connections notes the real time at which each request began, for `headersTimeout` and
  *   `requestTimeout`, and sorts idle connections by their address in memory. Both are kept here instead.
@@ -29,7 +29,9 @@ const { HTTPParser, ConnectionsList } = internalBinding('http_parser') as {
 const connections = new WeakMap<Parser, { readonly order: number; beganMs: number }>();
 let connectionCount = 0;
 
-/** Returns the connections whose request has taken too long. Each is returned once. A timeout of 0 is none. */
+/**
+ * Returns the connections whose request has taken too long. Each is returned once. A timeout of 0 is none.
+ */
 function expired(this: { active(): Parser[] }, headersMs: number, requestMs: number): Parser[] {
   // As in Node, the shorter timeout is the one for the headers.
   if (requestMs > 0 && headersMs > requestMs) [headersMs, requestMs] = [requestMs, headersMs];

@@ -1,10 +1,11 @@
 /**
  * The handles beneath Node's `net.Socket` and `net.Server`, in place of its native TCP and Pipe. They follow
- * libuv: methods return 0 or a negative error number, and a handle keeps its process alive while it listens or
- * reads, or has an operation pending.
+ * libuv: methods return 0 or a negative error number, and a handle keeps its process alive while it listens
+ * or reads, or has an operation pending.
  *
- * Each write is one system call, so the world sees it in program order with the process's other effects. It is
- * only queued, without a round trip to the simulation's thread, as long as the send buffer surely has room.
+ * Each write is one system call, so the world sees it in program order with the process's other effects. It
+ * is only queued, without a round trip to the simulation's thread, as long as the send buffer surely has
+ * room.
  */
 import type * as fs from 'node:fs';
 import { posix } from 'node:path';
@@ -403,8 +404,8 @@ export class TcpHandle extends SocketHandle {
 }
 
 /**
- * A Unix socket or listener (unix(7)). A listener's path is an empty file. Closing the listener removes it, so
- * a process that is killed leaves it behind, and its successor gets EADDRINUSE.
+ * A Unix socket or listener (unix(7)). A listener's path is an empty file. Closing the listener removes it,
+ * so a process that is killed leaves it behind, and its successor gets EADDRINUSE.
  */
 export class PipeHandle extends SocketHandle {
   private path = '';

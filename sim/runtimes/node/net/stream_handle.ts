@@ -24,8 +24,8 @@ export interface Request {
 }
 
 /**
- * A write has one of two conventions. Older versions of Node pass a request, and get a status. Newer ones pass
- * null, and get a request instead of a status if the write is not over at once.
+ * A write has one of two conventions. Older versions of Node pass a request, and get a status. Newer ones
+ * pass null, and get a request instead of a status if the write is not over at once.
  */
 export type WriteResult = number | Request;
 
@@ -56,7 +56,10 @@ export const streamBinding = internalBinding('stream_wrap') as Readonly<
 const { JSStream } = internalBinding('js_stream') as { readonly JSStream: new () => NativeStream };
 const { symbols } = requireInternal('internal/async_hooks') as { readonly symbols: { owner_symbol: symbol } };
 
-/** Writes to any native stream. Returns the status if the write is over, and otherwise calls `onComplete` later. */
+/**
+ * Writes to any native stream. Returns the status if the write is over, and otherwise calls `onComplete`
+ * later.
+ */
 export function writeTo(stream: NativeStream, bytes: Uint8Array, onComplete: Completion): number | null {
   const { WriteWrap, streamBaseState, kLastWriteWasAsync, kLastWriteErr } = streamBinding;
   if (kLastWriteErr === undefined) {
@@ -97,7 +100,9 @@ export abstract class StreamHandle extends JSStream {
     Object.defineProperty(this, 'bytesWritten', { get: () => this.writtenBytes });
   }
 
-  /** Sends the bytes. Returns the status if the write is over at once, and otherwise calls `onComplete` later. */
+  /**
+   * Sends the bytes. Returns the status if the write is over at once, and otherwise calls `onComplete` later.
+   */
   protected abstract send(bytes: Uint8Array, onComplete: Completion): number | null;
 
   /** Ends the outgoing stream. Returns an error number, or 0 and calls `onComplete` later. */

@@ -1,6 +1,6 @@
 /**
- * The handle beneath Node's `dgram.Socket`, in place of its native UDP. It follows libuv: methods return 0 or a
- * negative error number. Node binds a socket before it sends.
+ * The handle beneath Node's `dgram.Socket`, in place of its native UDP. It follows libuv: methods return 0 or
+ * a negative error number. Node binds a socket before it sends.
  */
 import { msg } from '../../../base/message.ts';
 
@@ -247,7 +247,9 @@ export class UdpHandle implements ActiveHandle {
     return errno(isIP(source) === 0 || isIP(group) === 0 ? 'EINVAL' : 'EADDRNOTAVAIL');
   }
 
-  /** Sets a buffer's size, or returns it for 0. Linux doubles the value (socket(7)). No buffer overflows here. */
+  /**
+   * Sets a buffer's size, or returns it for 0. Linux doubles the value (socket(7)). No buffer overflows here.
+   */
   bufferSize(bytes: number, isReceive: boolean, context: object): number | undefined {
     const status = bytes > 2 ** 31 - 1 ? errno('EINVAL') : this.unboundError;
     if (status !== null) {

@@ -1,6 +1,6 @@
 /**
- * The native add-on of better-sqlite3 (versions 7 to 13), on the simulated SQLite. The package's own JavaScript runs
- * unmodified on top of it. Errors have the add-on's types and messages.
+ * The native add-on of better-sqlite3 (versions 7 to 13), on the simulated SQLite. The package's own
+ * JavaScript runs unmodified on top of it. Errors have the add-on's types and messages.
  */
 import { msg } from '../../../base/message.ts';
 import { defineAddOn } from '../add_ons.ts';
@@ -75,7 +75,9 @@ class DatabaseState {
     if (this.isBusy) throw new TypeError(busyMessage);
   }
 
-  /** Fails unless the database is open and no statement is running. `mutates` also rules out open iterators. */
+  /**
+   * Fails unless the database is open and no statement is running. `mutates` also rules out open iterators.
+   */
   requireReady(mutates = false): void {
     this.requireOpen();
     this.requireIdle();
@@ -99,8 +101,8 @@ class DatabaseState {
   }
 
   /**
-   * The add-on is compiled with SQLITE_DEFAULT_WAL_SYNCHRONOUS=1. So in WAL mode it does not sync at a commit, and a
-   * power loss can undo one, unless the program sets `synchronous` itself.
+   * The add-on is compiled with SQLITE_DEFAULT_WAL_SYNCHRONOUS=1. So in WAL mode it does not sync at a
+   * commit, and a power loss can undo one, unless the program sets `synchronous` itself.
    */
   applyDefaultSynchronous(nextSql: string): void {
     const { connection } = this;

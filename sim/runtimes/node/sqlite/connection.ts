@@ -1,8 +1,10 @@
 /**
- * SQLite's connections and statements, in terms of JavaScript values. This is what `node:sqlite` and better-sqlite3
- * have in common. Each execution of a statement is an operation in the trace, with its parameters and its result.
+ * SQLite's connections and statements, in terms of JavaScript values. This is what `node:sqlite` and
+ * better-sqlite3 have in common. Each execution of a statement is an operation in the trace, with its
+ * parameters and its result.
  *
- * A statement is finalized when its connection closes, never by the GC, whose timing would differ between runs.
+ * A statement is finalized when its connection closes, never by the GC, whose timing would differ between
+ * runs.
  */
 import { type SqlError, sqlRowsMax } from '../../../trace/sql.ts';
 import type { Engine } from './engine.ts';
@@ -181,7 +183,10 @@ export class Connection {
     if (status !== Status.ok) throw this.lastError();
   }
 
-  /** Runs a function of the program for SQLite. If it throws, `lastError` has that error, and this returns null. */
+  /**
+   * Runs a function of the program for SQLite. If it throws, `lastError` has that error, and this returns
+   * null.
+   */
   guard<Result>(work: () => Result): { readonly value: Result } | null {
     try {
       return { value: work() };
@@ -191,7 +196,10 @@ export class Connection {
     }
   }
 
-  /** Compiles the first statement of `sql`. It is null if there are only comments. `rest` is the text after it. */
+  /**
+   * Compiles the first statement of `sql`. It is null if there are only comments. `rest` is the text after
+   * it.
+   */
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
     const { engine } = this;
     const text = engine.allocate(sql);

@@ -1,6 +1,6 @@
 /**
- * One process's instance of SQLite: the unmodified module of the official package @sqlite.org/sqlite-wasm, without
- * that package's JavaScript.
+ * One process's instance of SQLite: the unmodified module of the official package @sqlite.org/sqlite-wasm,
+ * without that package's JavaScript.
  *
  *     node_sqlite.ts, better_sqlite3.ts    the two APIs that programs use
  *     connection.ts                        connections and statements, in terms of JavaScript values
@@ -110,7 +110,10 @@ export class Engine {
     return bytes;
   }
 
-  /** Returns a C function pointer. The function's parameters, and its result if it has one, are ints or pointers. */
+  /**
+   * Returns a C function pointer. The function's parameters, and its result if it has one, are ints or
+   * pointers.
+   */
   addFunction<Args extends number[]>(
     parameterCount: Args['length'],
     hasResult: boolean,
@@ -139,7 +142,10 @@ export class Engine {
 
 const adapters = new Map<string, object>();
 
-/** A table holds only WebAssembly functions. This module imports `m.f` with the given type, and exports it as `f`. */
+/**
+ * A table holds only WebAssembly functions. This module imports `m.f` with the given type, and exports it as
+ * `f`.
+ */
 function adapterOf(parameterCount: number, hasResult: boolean): object {
   const key = `${parameterCount} ${hasResult}`;
   if (!adapters.has(key)) {

@@ -1,6 +1,6 @@
 /**
- * `node:sqlite` on the simulated SQLite. It has the API of Node 24 on every version of Node, so that a seed gives the
- * same run on each. Errors have Node's codes.
+ * `node:sqlite` on the simulated SQLite. It has the API of Node 24 on every version of Node, so that a seed
+ * gives the same run on each. Errors have Node's codes.
  */
 import { fileURLToPath } from 'node:url';
 import { msg } from '../../../base/message.ts';

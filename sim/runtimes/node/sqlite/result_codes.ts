@@ -1,6 +1,9 @@
 /** The names of SQLite's result codes (https://sqlite.org/rescode.html). */
 
-/** By primary code: its name, and then the suffixes of its extended codes in order. `-` marks an unused number. */
+/**
+ * By primary code: its name, and then the suffixes of its extended codes in order. `-` marks an unused
+ * number.
+ */
 const names = [
   'OK LOAD_PERMANENTLY',
   'ERROR MISSING_COLLSEQ RETRY SNAPSHOT',

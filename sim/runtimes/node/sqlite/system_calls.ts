@@ -1,12 +1,13 @@
 /**
- * The system calls of SQLite's WebAssembly build, in the ABI of Emscripten's C library. SQLite's own Unix layer
- * (os_unix.c) runs on top of them, so journals, syncs of directories and locks work as they do on Linux. Every write
- * and sync is an I/O boundary, so a fault can end the process in the middle of a commit.
+ * The system calls of SQLite's WebAssembly build, in the ABI of Emscripten's C library. SQLite's own Unix
+ * layer (os_unix.c) runs on top of them, so journals, syncs of directories and locks work as they do on
+ * Linux. Every write and sync is an I/O boundary, so a fault can end the process in the middle of a commit.
  *
- * Each process has its own linear memory, so a shared mapping is a copy of the machine's pages (sqlite_calls.ts).
- * Only one process runs at a time, and SQLite touches the pages only under its locks. It is therefore enough to
- * publish changes before each call on a file, and to fetch those of other processes after each lock. A connection
- * makes no system call for a lock that another one of its process holds, so each statement also starts with a fetch.
+ * Each process has its own linear memory, so a shared mapping is a copy of the machine's pages
+ * (sqlite_calls.ts). Only one process runs at a time, and SQLite touches the pages only under its locks. It
+ * is therefore enough to publish changes before each call on a file, and to fetch those of other processes
+ * after each lock. A connection makes no system call for a lock that another one of its process holds, so
+ * each statement also starts with a fetch.
  */
 import { msg } from '../../../base/message.ts';
 import { blockBytes, type FileStatus } from '../../../world/disk/filesystem.ts';
@@ -267,7 +268,9 @@ export class SqliteSystemCalls {
     return address;
   }
 
-  /** Copies only the changed bytes, because other processes may have changed the rest since the last fetch. */
+  /**
+   * Copies only the changed bytes, because other processes may have changed the rest since the last fetch.
+   */
   private publishMappings(): void {
     for (const [address, { shared, synced }] of this.mappings) {
       const own = this.heap.bytes(address, shared.length);

@@ -107,8 +107,8 @@ function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, Nam
 }
 
 /**
- * Ends the current turn of a program's worker thread in the middle of its code, and blocks this real thread until
- * the next call. If that is not the wake-up, the worker thread has been ended.
+ * Ends the current turn of a program's worker thread in the middle of its code, and blocks this real thread
+ * until the next call. If that is not the wake-up, the worker thread has been ended.
  */
 function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
   const process = current();

@@ -192,7 +192,8 @@ function violation(
     ...text({ operation: formatter.name(found) }),
     details: [indented(formatter.line(held)), indented(formatter.line(found))],
     atNs: found.returnNs ?? found.callNs,
-    // A lease that ends early makes the grant or renewal untrue. A lease that never ends makes the later read so.
+    // A lease that ends early makes the grant or renewal untrue. A lease that never ends makes the later read
+    // so.
     operations: guarantee === 'notImmortal' ? [found.id, held.id] : [held.id, found.id],
   };
 }

@@ -691,8 +691,9 @@ class InjectedCalls {
 }
 
 /**
- * Whether the call is a linearizable get of the current value, a delete or a put without a lease. These are recorded like the
- * workload's own `get`, `delete` and `put`, so that they are checked and displayed in the same way.
+ * Whether the call is a linearizable get of the current value, a delete or a put without a lease. These are
+ * recorded like the workload's own `get`, `delete` and `put`, so that they are checked and displayed in the
+ * same way.
  */
 function isText(call: Request): boolean {
   if (call.kind === 'get') return call.serializable !== true && call.revision === undefined;

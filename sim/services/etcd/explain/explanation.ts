@@ -1,5 +1,6 @@
 /**
- * Explains violations of etcd's own properties with the trace events behind them. It recognizes these patterns:
+ * Explains violations of etcd's own properties with the trace events behind them. It recognizes these
+ * patterns:
  *
  *     lost write      a member acknowledges an entry, crashes and restarts without it
  *     stale read      a member responds while it lags, because of a partition or a newer leader

@@ -4,8 +4,8 @@ import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { ClientCall, NamedVia } from './client.ts';
 
 /**
- * The methods that etcd's fault types add to the nemesis. Each method is implemented in the `nemesisMethods` field of
- * its fault type's definition.
+ * The methods that etcd's fault types add to the nemesis. Each method is implemented in the `nemesisMethods`
+ * field of its fault type's definition.
  */
 export interface EtcdFaultMethods {
   /**

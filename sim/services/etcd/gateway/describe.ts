@@ -75,8 +75,8 @@ function described(label: string, body: unknown): MessageDescription {
 }
 
 /**
- * Recognizes the transaction that takes a lock: it creates a key with a lease, if the key is absent. A key that
- * ends with its lease's id only joins a queue of waiters, as in Go's `concurrency.Mutex`.
+ * Recognizes the transaction that takes a lock: it creates a key with a lease, if the key is absent. A key
+ * that ends with its lease's id only joins a queue of waiters, as in Go's `concurrency.Mutex`.
  */
 function lockOf(request: EtcdRequest): { readonly key: string; readonly lease: bigint } | null {
   if (request.kind !== 'txn') return null;

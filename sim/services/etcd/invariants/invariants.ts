@@ -270,7 +270,9 @@ export class Invariants {
     ]);
   }
 
-  /** Checks that a leader's log has the entry with this index and term, which was committed in `duringTerm`. */
+  /**
+   * Checks that a leader's log has the entry with this index and term, which was committed in `duringTerm`.
+   */
   checkCommitted(
     leader: number,
     leaderTerm: number,

@@ -551,7 +551,9 @@ export class OrderingInvariants {
       );
   }
 
-  /** Called when a crash recovery test finds another entry in the log than the one that the member applied. */
+  /**
+   * Called when a crash recovery test finds another entry in the log than the one that the member applied.
+   */
   onRecoveredOtherEntry(member: number, action: StructuredMessage, index: number): void {
     const description = msg(
       'storage/recovery-replaces-entry',

@@ -39,7 +39,8 @@ export function machineAt<Machine>(world: World, machines: readonly Machine[], m
 }
 
 /**
- * Builds an administrative request. A member's peer URL derives from its number, which also stands for its id.
+ * Builds an administrative request. A member's peer URL derives from its number, which also stands for its
+ * id.
  */
 export function adminRequest(request: ClusterRequest, member: number): ClientRequest {
   const ID = BigInt(member);

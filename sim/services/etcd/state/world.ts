@@ -35,7 +35,9 @@ export interface WorldOptions {
   readonly imported?: readonly ImportedDirectory[];
 }
 
-/** The kinds of boundary that a member reports. Its turns cannot be interrupted, so faults land after them. */
+/**
+ * The kinds of boundary that a member reports. Its turns cannot be interrupted, so faults land after them.
+ */
 export const memberBoundaryKinds = [
   'vote',
   /** The member granted a vote in a term that it had already entered, so only its vote changed. */

@@ -1,9 +1,9 @@
 /**
- * Traces the workload's unary gRPC calls as the requests and responses of their operations, in place of the TCP
- * segments that carry them. Explanations and the viewer then show which member served an operation.
+ * Traces the workload's unary gRPC calls as the requests and responses of their operations, in place of the
+ * TCP segments that carry them. Explanations and the viewer then show which member served an operation.
  *
- * Only the headers of HTTP/2 frames are read (RFC 9113, section 4.1). Each side ends a unary call with the flag
- * END_STREAM: the client on its DATA, and the member on its trailers.
+ * Only the headers of HTTP/2 frames are read (RFC 9113, section 4.1). Each side ends a unary call with the
+ * flag END_STREAM: the client on its DATA, and the member on its trailers.
  */
 import { FrameFlag, FrameType, Http2Decoder } from '../../../protocols/http2.ts';
 import type { CarriedMessage, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';

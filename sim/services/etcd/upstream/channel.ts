@@ -68,7 +68,9 @@ export interface WatchHandler {
   onClosed(): void;
 }
 
-/** The connections of one endpoint. They do not belong to a process, so no fault but the network's hits them. */
+/**
+ * The connections of one endpoint. They do not belong to a process, so no fault but the network's hits them.
+ */
 export class Channel {
   private readonly world: World;
   private readonly machine: { readonly number: number; cause: number };

@@ -1,6 +1,6 @@
 /**
- * A cluster of upstream etcd. Its members are unmodified Go programs, so everything that the simulator knows about
- * them comes from outside:
+ * A cluster of upstream etcd. Its members are unmodified Go programs, so everything that the simulator knows
+ * about them comes from outside:
  *
  *     workload's clients --gRPC--> :2379        their history (client_transport.ts)
  *     simulator --gRPC, loopback--> :2379       administrative requests and the final checks
@@ -56,8 +56,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   private readonly calls: CallTraffic;
 
   /**
-   * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells whether
-   * the cluster has other clients than the workload's.
+   * `versionsOf` returns the versions that a machine can run. It starts with the first. `hasPrograms` tells
+   * whether the cluster has other clients than the workload's.
    */
   constructor(
     shared: SharedWorld,
@@ -88,7 +88,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       for (const version of versionsOf(machine.number)) {
         const runtime = runtimes.get(version) ?? this.createRuntime(version);
         runtimes.set(version, runtime);
-        // Like detcd's own members, one that has exited stays down until the nemesis or the recovery restarts it.
+        // Like detcd's own members, one that has exited stays down until the nemesis or the recovery restarts
+        // it.
         machine.install(runtime, { version, restart: 'never' });
       }
     }
@@ -116,7 +117,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       optionalFeatures: ['unixgram sockets'],
       // The JSON gateway connects to its own member's listening address. Only a program can need it.
       blockedIps: this.hasPrograms ? [] : ['0.0.0.0'],
-      // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a bug.
+      // etcd exits on purpose, for example after a disk error. `UpstreamMachine.onExit` tells that from a
+      // bug.
       mayFail: true,
       onExit: ({ machine: { number } }, code, crash) => {
         if (!this.copies.isDamaged(number)) this.process(number).onExit(code, crash);

@@ -1,14 +1,14 @@
 /**
  * etcd's failpoints are comments in its source, which only a build with gofail turns into code. A crash at a
  * failpoint is indistinguishable from one at the last I/O boundary before it (world/boundaries.ts), so an
- * unmodified member crashes at a boundary next to the site instead. Sites without a recognizable boundary are not
- * applicable.
+ * unmodified member crashes at a boundary next to the site instead. Sites without a recognizable boundary are
+ * not applicable.
  */
 import type { FailpointSite } from '../../../../core/server/config.ts';
 
 /**
- * The sites by boundary. A key is the message of a log line, or the kind of a boundary and the kind of its file.
- * `compacting db` is the backend while a compaction is in progress.
+ * The sites by boundary. A key is the message of a log line, or the kind of a boundary and the kind of its
+ * file. `compacting db` is the backend while a compaction is in progress.
  */
 const sitesByBoundary = new Map<string, readonly FailpointSite[]>([
   ['sync wal', ['walBeforeSync']],

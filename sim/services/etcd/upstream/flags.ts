@@ -76,8 +76,8 @@ export function settingFlags(release: Release, settings: MemberSettings, knobs: 
 export const peerUrlOf = (machine: number): string => `http://n${machine}:2380`;
 
 /**
- * Returns the flags that place a member in its cluster. etcd reads the `initial` ones only while it has no WAL.
- * `cluster` lists the machines of all members, and `joins` tells whether the others are running already.
+ * Returns the flags that place a member in its cluster. etcd reads the `initial` ones only while it has no
+ * WAL. `cluster` lists the machines of all members, and `joins` tells whether the others are running already.
  */
 export function memberFlags(machine: number, cluster: readonly number[], joins: boolean): string[] {
   return [

@@ -1,12 +1,12 @@
 /**
- * A synchronous gRPC client on one of the world's TCP connections: the part of HTTP/2 (RFC 9113) that gRPC uses,
- * without TLS. Node's `http2` cannot serve here, because it needs an event loop.
+ * A synchronous gRPC client on one of the world's TCP connections: the part of HTTP/2 (RFC 9113) that gRPC
+ * uses, without TLS. Node's `http2` cannot serve here, because it needs an event loop.
  *
- *     client   preface, SETTINGS              HEADERS, DATA (END_STREAM)
- *     server                       SETTINGS                                HEADERS, DATA, HEADERS (grpc-status)
+ *     client   preface, SETTINGS            HEADERS, DATA (END_STREAM)
+ *     server                      SETTINGS                              HEADERS, DATA, HEADERS (grpc-status)
  *
- * Like grpc-go, it sends no call before the server's SETTINGS. A call that ends before then has certainly had no
- * effect.
+ * Like grpc-go, it sends no call before the server's SETTINGS. A call that ends before then has certainly had
+ * no effect.
  */
 import HPACK from 'hpack';
 import { GrpcDecoder } from '../../../protocols/grpc.ts';

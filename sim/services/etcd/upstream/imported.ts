@@ -1,6 +1,6 @@
 /**
- * Prepares real data directories for upstream members, which take each other's addresses from their data. Every
- * list of a member's peer URLs becomes the URL of its machine, padded to the same length:
+ * Prepares real data directories for upstream members, which take each other's addresses from their data.
+ * Every list of a member's peer URLs becomes the URL of its machine, padded to the same length:
  *
  *     {"id":7,"peerURLs":["https://10.0.0.1:2380"],"name":"a"}
  *     {"id":7,"peerURLs":["http://n1:2380"       ],"name":"a"}
@@ -20,7 +20,9 @@ const memberPattern = /\{"id":(\d+),"peerURLs":\[([^\]]*)\]/g;
 /** A snapshot's v2 store has the JSON inside a string, so its quotes are escaped. */
 const urlsPattern = /peerURLs(\\?"):\[([^\]]*)\]/g;
 
-/** Returns copies of the directories for the machines 1, 2 and so on. Throws UsageError if a URL is too short. */
+/**
+ * Returns copies of the directories for the machines 1, 2 and so on. Throws UsageError if a URL is too short.
+ */
 export function withSimulatedPeerUrls(directories: readonly ImportedDirectory[]): ImportedDirectory[] {
   const machineByUrls = new Map<string, number>();
   for (const { bytes } of directories.flatMap(({ files }) => files))

@@ -5,7 +5,8 @@
  * 2. `HashKV`: members of one version must have the same hash at that revision.
  * 3. `Range`: every open watch must have received the last put of each key in its range.
  *
- * A lease may expire between two of these requests, so a difference counts only if it lasts until the timeout.
+ * A lease may expire between two of these requests, so a difference counts only if it lasts until the
+ * timeout.
  */
 import type { ClientRequest, ClientResponse, ResponseBodies } from '../../../../core/api/rpcs.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';
@@ -60,8 +61,8 @@ export class UpstreamInspector implements ClusterInspector {
   private readonly followed = new Set<UpstreamMachine>();
 
   /**
-   * With `mirrorsKeys`, `readKeys` works throughout the run. That takes a watch on every member, which costs CPU
-   * time.
+   * With `mirrorsKeys`, `readKeys` works throughout the run. That takes a watch on every member, which costs
+   * CPU time.
    */
   constructor(cluster: UpstreamCluster, mirrorsKeys: boolean) {
     this.cluster = cluster;
@@ -227,13 +228,16 @@ export class UpstreamInspector implements ClusterInspector {
     return this.compareHashes(voters, revision) ?? this.findSilentWatch(voters.slice(0, 1));
   }
 
-  /** Releases hash the tombstones at a compacted revision differently, so only equal versions are compared. */
+  /**
+   * Releases hash the tombstones at a compacted revision differently, so only equal versions are compared.
+   */
   private compareHashes(machines: readonly UpstreamMachine[], revision: number): Difference | null {
     const hashes = this.requestAll<'hash_kv'>(machines, { kind: 'hash_kv', hash_kv: { revision } });
     for (const [at, { member, hash, compact_revision: compacted }] of hashes.entries()) {
       const other = hashes.find((_, i) => machines[i]?.version === machines[at]?.version);
       if (other === undefined || other.member === member) continue;
-      // For the revision of a compaction, a member that has not restarted since returns the hash from before it.
+      // For the revision of a compaction, a member that has not restarted since returns the hash from before
+      // it.
       if (compacted !== other.compact_revision && Math.max(compacted, other.compact_revision) === revision)
         continue;
       this.cluster.world.invariants.checkCounts.equalHashes++;

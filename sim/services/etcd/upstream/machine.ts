@@ -1,6 +1,6 @@
 /**
- * The machine of an upstream member. Its process is a Go program, which the machine watches from outside: through
- * its log, its I/O boundaries and its exit.
+ * The machine of an upstream member. Its process is a Go program, which the machine watches from outside:
+ * through its log, its I/O boundaries and its exit.
  */
 import { nsPerSecond } from '../../../../core/limits.ts';
 import { FailpointCrash } from '../../../../core/ports.ts';

@@ -1,7 +1,7 @@
 /**
- * Follows one process of an upstream member through its log, which has one JSON object per line. The log reveals
- * the member's role, the membership, snapshots and compactions. The lines that it matches are the same from 3.5.0
- * to 3.7.
+ * Follows one process of an upstream member through its log, which has one JSON object per line. The log
+ * reveals the member's role, the membership, snapshots and compactions. The lines that it matches are the
+ * same from 3.5.0 to 3.7.
  */
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';

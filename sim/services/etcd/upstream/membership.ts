@@ -1,9 +1,9 @@
 /**
- * The cluster's membership, as its members log it, and the translation between machine numbers and etcd's 64-bit
- * member ids.
+ * The cluster's membership, as its members log it, and the translation between machine numbers and etcd's
+ * 64-bit member ids.
  *
- * Members apply a change at different times, and again when they replay their log. The lines still add up to the
- * newest membership, because an id only ever moves forward: learner, voter, removed.
+ * Members apply a change at different times, and again when they replay their log. The lines still add up to
+ * the newest membership, because an id only ever moves forward: learner, voter, removed.
  */
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import type { World } from '../state/world.ts';
@@ -32,7 +32,9 @@ export class Membership {
     return this.members.get(id)?.machine ?? 0;
   }
 
-  /** Returns the id of a machine's newest member. A machine that never had one gets an id that does not exist. */
+  /**
+   * Returns the id of a machine's newest member. A machine that never had one gets an id that does not exist.
+   */
   idOf(machine: number): bigint {
     return [...this.members].findLast(([, each]) => each.machine === machine)?.[0] ?? BigInt(machine);
   }

@@ -6,8 +6,8 @@
  *     POST /raft                     the request's body is one message, while no stream is open
  *     POST /raft/snapshot            the request's body is a MsgSnap with its length, then the database
  *
- * Other requests, such as probes and forwarded lease renewals, carry no Raft message. A direction that cannot be
- * parsed, such as one with TLS, is ignored from there on.
+ * Other requests, such as probes and forwarded lease renewals, carry no Raft message. A direction that cannot
+ * be parsed, such as one with TLS, is ignored from there on.
  */
 import { concatBytes } from '../../../../core/base/bytes.ts';
 import { type NodeId, NodeIdTable, noNode } from '../../../../core/base/ids.ts';

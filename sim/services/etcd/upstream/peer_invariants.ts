@@ -1,6 +1,6 @@
 /**
- * The safety invariants of Raft that follow from its messages alone. Each rests on what a message proves about
- * its sender, so no delay, loss or reordering can cause a false positive:
+ * The safety invariants of Raft that follow from its messages alone. Each rests on what a message proves
+ * about its sender, so no delay, loss or reordering can cause a false positive:
  *
  *     election safety       only the leader of a term sends appends, heartbeats and snapshots of that term
  *     log matching          an append is a piece of the leader's log, with the term of the entry before it

@@ -7,8 +7,8 @@
  *     commit                of a leader: the commit index in its messages. Of a follower: the index that the
  *                           leader has announced to it, as far as the follower has acknowledged the log
  *
- * A member's commit index is therefore a lower bound, and stays 0 in a cluster of one. Observing changes nothing
- * in the run.
+ * A member's commit index is therefore a lower bound, and stays 0 in a cluster of one. Observing changes
+ * nothing in the run.
  */
 import { ProtobufError, ProtobufReader } from '../../../../core/base/protobuf.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
@@ -54,8 +54,8 @@ export class PeerTraffic {
   }
 
   /**
-   * Observes a member's process. Call it at each start, before the process runs. `other` decodes the connections
-   * that are not between peers.
+   * Observes a member's process. Call it at each start, before the process runs. `other` decodes the
+   * connections that are not between peers.
    */
   attach(host: ProcessHost, other?: SegmentDecoder): void {
     const { number } = host.machine;

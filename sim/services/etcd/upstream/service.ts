@@ -1,7 +1,7 @@
 /**
- * `etcd({ version })`: upstream etcd in place of detcd's own. The clients, the nemesis, the recovery phase and the
- * history checkers are the same. What needs the internals of detcd's own etcd is reported as not applicable: a
- * check in the verdict, and a fault or a setting as a warning.
+ * `etcd({ version })`: upstream etcd in place of detcd's own. The clients, the nemesis, the recovery phase
+ * and the history checkers are the same. What needs the internals of detcd's own etcd is reported as not
+ * applicable: a check in the verdict, and a fault or a setting as a warning.
  */
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
@@ -47,7 +47,10 @@ const needsHistory = msg(
 );
 const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator has no password');
 
-/** Lets an etcd service run upstream etcd if its options or the run select that. Returns other services unchanged. */
+/**
+ * Lets an etcd service run upstream etcd if its options or the run select that. Returns other services
+ * unchanged.
+ */
 export function withUpstream(service: AnyService): AnyService {
   if (!isEtcdService(service)) return service;
   return {
@@ -56,7 +59,10 @@ export function withUpstream(service: AnyService): AnyService {
   };
 }
 
-/** Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not apply. */
+/**
+ * Creates the cluster of one run. Throws UsageError if a version cannot be built, or the scenario does not
+ * apply.
+ */
 function createUpstreamInstance(
   context: ServiceContext,
   options: EtcdOptions,
@@ -101,8 +107,8 @@ function createUpstreamInstance(
       ...(parameters.etcd !== undefined && { etcd: parameters.etcd }),
     },
     isReady,
-    // No fault lands before the cluster has formed, because upstream does not survive a crash during its bootstrap
-    // (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
+    // No fault lands before the cluster has formed, because upstream does not survive a crash during its
+    // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
     *setup() {
       yield* until(isReady, bootTimeoutMs);
     },

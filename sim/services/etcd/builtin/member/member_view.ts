@@ -135,7 +135,9 @@ export class MemberViewer {
 const shorten = (bytes: ByteString | undefined): string =>
   toText((bytes ?? '').slice(0, textMax) as ByteString);
 
-/** Returns undefined if a disk fault has damaged what `read` reads. The member will find that out by itself. */
+/**
+ * Returns undefined if a disk fault has damaged what `read` reads. The member will find that out by itself.
+ */
 function unlessDamaged<Value>(read: () => Value): Value | undefined {
   try {
     return read();

@@ -763,8 +763,9 @@ const logUses = {
 };
 
 /**
- * Damages the backend's older meta page, as a power loss can while the next commit overwrites it: the page has
- * a higher transaction id, and the old root and checksum. Only the checksum keeps a boot from choosing it.
+ * Damages the backend's older meta page, as a power loss can while the next commit overwrites it: the page
+ * has a higher transaction id, and the old root and checksum. Only the checksum keeps a boot from choosing
+ * it.
  */
 function tearSpareMeta(disk: VirtualDisk): void {
   const txidOffset = pageHeaderBytes + 48;

@@ -87,7 +87,8 @@ interface OpenV2Call {
 }
 
 /**
- * Receives the points inside one input at which a member can be inspected. A probe must not change the member.
+ * Receives the points inside one input at which a member can be inspected. A probe must not change the
+ * member.
  */
 export interface MemberProbe {
   /** The member is about to handle a request. */

@@ -304,8 +304,8 @@ export class Candidates {
   // --- Candidates for revisions whose change a read, a watch event or a WAL entry reveals
 
   /**
-   * Returns an operation that observed a change at this slot which no open operation can have made there, or -1.
-   * That response is impossible, whatever else was observed.
+   * Returns an operation that observed a change at this slot which no open operation can have made there, or
+   * -1. That response is impossible, whatever else was observed.
    */
   unexplainedObserver(slot: number): number {
     const inTime = this.all.filter(({ lowest }) => lowest <= slot);

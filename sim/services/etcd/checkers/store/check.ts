@@ -162,7 +162,8 @@ function decide(
     searchWith(plan, slots, compactions, history, { ...budget, stepsMax }, restrictions);
   const leaseEnds = leaseEndsOf(plan, slots);
   const informed = search({ ruledOut: [], leaseEnds });
-  // If the ends of leases exclude every order, an order that ignores them shows which response it contradicts.
+  // If the ends of leases exclude every order, an order that ignores them shows which response it
+  // contradicts.
   const { found, order } =
     informed.found?.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
   if (found === null)
