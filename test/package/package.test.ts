@@ -114,8 +114,8 @@ describe('installed alone', () => {
     const client = new Client('127.0.0.1:2379', credentials.createInsecure());
     onTestFinished(() => client.close());
     const listServices = Buffer.from([0x3a, 0]);
-    for (const version of ['v1', 'v1alpha']) {
-      const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
+    for (const protocol of ['v1', 'v1alpha']) {
+      const path = `/grpc.reflection.${protocol}.ServerReflection/ServerReflectionInfo`;
       const call = client.makeBidiStreamRequest(path, (bytes: Buffer) => bytes, String);
       expect(await call.end(listServices).toArray()).toEqual([expect.stringContaining('etcdserverpb.KV')]);
     }
