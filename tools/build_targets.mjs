@@ -69,7 +69,7 @@ const targets = {
   },
   types: {
     label: 'the type declarations',
-    sources: [...simulator, 'cli'],
+    sources: simulator,
     outputs: ['dist/types'],
     build: copyTypes,
   },
@@ -280,7 +280,7 @@ function compileFleet() {
 
 /** Checks the types, and copies the declarations that are reachable from the package's exports to dist/types. */
 function copyTypes() {
-  run(bin('tsc'), ['-b', 'cli'], { shell, stdio: ['ignore', 2, 2] });
+  run(bin('tsc'), ['-b', 'sim/api'], { shell, stdio: ['ignore', 2, 2] });
   /** @type {{ exports: Record<string, { types?: string }> }} */
   const { exports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
   const paths = new Set(

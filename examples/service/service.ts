@@ -1,5 +1,5 @@
-import { type Finding } from 'detcd';
-import { defineFault, field, msg, type Service, type SpawnedProcess } from 'detcd/extend';
+import { type Finding, msg } from 'detcd';
+import { defineFault, field, type Service, type SpawnedProcess } from 'detcd/extend';
 import { type Retention, type Server, serverRuntime } from './server.ts';
 
 export const rotateKey = defineFault({

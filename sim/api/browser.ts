@@ -2,6 +2,7 @@
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import { type DefaultMachines } from '../load/scenario_schema.ts';
 
+export { msg } from '../base/message.ts';
 export { UsageError } from '../base/usage_error.ts';
 export { anyOf, impossible, type Model } from '../checkers/linearizability/model.ts';
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../faults/default_nemesis.ts';
@@ -54,7 +55,8 @@ export {
   type StubResponse,
 } from '../services/http_stub/service.ts';
 export type { RunSummary, RunWarning } from '../trace/run_info.ts';
-export type { CheckResult, Violation } from '../trace/violation.ts';
+export type { CheckResult, PropertyReport, Violation } from '../trace/violation.ts';
+export type { CrashMode } from '../world/disk/faults.ts';
 export { FileError } from '../world/disk/inodes.ts';
 export type { LinkParameters } from '../world/network.ts';
 export type { RandomStream } from '../world/random.ts';

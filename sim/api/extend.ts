@@ -9,7 +9,7 @@ export type { BugId } from '../../core/bugs.ts';
 export type { AutoCompaction } from '../../core/limits.ts';
 export type { DiskErrorCode, LogLevel, Random, Token } from '../../core/ports.ts';
 export type { MessageTypeName } from '../../core/raft/message_names.ts';
-export { type MessageField, msg, type StructuredMessage, verbatim } from '../base/message.ts';
+export { type MessageField, type StructuredMessage, verbatim } from '../base/message.ts';
 export type { FieldPath } from '../base/usage_error.ts';
 export type { AnyOf } from '../checkers/linearizability/model.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../faults/define.ts';
@@ -108,20 +108,13 @@ export type {
 export type { Knobs } from '../trace/run_info.ts';
 export type {
   Property,
-  PropertyReport,
   SourceFile,
   SourceLine,
   SourceLocation,
   ViolationContext,
 } from '../trace/violation.ts';
 export type { Boundary, BoundaryKind } from '../world/boundaries.ts';
-export type {
-  CrashMode,
-  DiskFaultSettings,
-  DiskFaults,
-  DamageKind,
-  DiskLatency,
-} from '../world/disk/faults.ts';
+export type { DiskFaultSettings, DiskFaults, DamageKind, DiskLatency } from '../world/disk/faults.ts';
 export type { FileStatus, FileSystem, OpenOptions } from '../world/disk/filesystem.ts';
 export type { FileErrorCode, FileType, FileWatcher, FileAttributes } from '../world/disk/inodes.ts';
 export type { RecordLock } from '../world/disk/record_locks.ts';

@@ -72,7 +72,9 @@ describe('installed alone', () => {
   });
 
   it('has a browser entry point that imports nothing from Node', async () => {
-    write(alone(), { 'browser.mjs': `export { callback, etcd, scenario } from 'detcd';` });
+    write(alone(), {
+      'browser.mjs': `export { callback, etcd, scenario } from 'detcd'; export * from 'detcd/extend';`,
+    });
     const rolldown = join(equipped(), 'node_modules/.bin/rolldown');
     expect((await sh(`${rolldown} browser.mjs --platform browser --file out.js`, alone())).code).toBe(0);
     expect(readFileSync(join(alone(), 'out.js'), 'utf8').match(/^import .*/gm)).toBe(null);
