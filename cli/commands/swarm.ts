@@ -381,9 +381,12 @@ function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): R
       );
     }
   }
-  for (const [name, { crc32c }] of Object.entries(session.sources)) {
-    const was = last.sources[name];
-    if (was === undefined || was.crc32c === crc32c) continue;
+  // A built-in scenario has no source, so this also tells it from a file that has its name.
+  for (const name of session.scenarios ?? []) {
+    const earlier = found.sessions.filter(({ scenarios, sources }) =>
+      (scenarios ?? Object.keys(sources)).includes(name),
+    );
+    if (earlier.every(({ sources }) => sources[name]?.crc32c === session.sources[name]?.crc32c)) continue;
     throw new UsageError(
       `--resume: ${name} has changed since ${file} was written. Choose another folder with --out.`,
     );

@@ -24,7 +24,8 @@ export interface ClientLog<Fields = unknown> {
 export function clientLogs<Fields = unknown>({ logs }: RunLogs, wanted?: string): ClientLog<Fields>[] {
   const found: ClientLog<Fields>[] = [];
   for (const record of logs()) {
-    if (!record.text.startsWith(wanted ?? '') || !/^c\d+$/.test(record.machine)) continue;
+    // Test the machine first, because a program's own field may have replaced `text`.
+    if (!/^c\d+$/.test(record.machine) || !record.text.startsWith(wanted ?? '')) continue;
     const { machine, atMs, text, ...fields } = record;
     const [topic = ''] = text.split(' {', 1);
     if (wanted !== undefined && topic !== wanted) continue;

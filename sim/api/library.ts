@@ -66,7 +66,8 @@ export type { RunOverrides, WrittenFiles };
  * });
  */
 export function etcd(options: EtcdOptions = {}): EtcdService {
-  return withGateway(etcdCluster(options));
+  // The loader adds upstream etcd too, but it cannot see a cluster inside a service of the user's.
+  return withGateway(withUpstream(etcdCluster(options)));
 }
 
 /** A name from `detcd list`, the path of a scenario's file, or the scenario itself. */

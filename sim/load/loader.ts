@@ -8,6 +8,8 @@
  *     an object in a `simTest`      the test's file        the same instance   the test file's bundle
  *     an object passed to `run`     the caller's file      the same instance   nothing
  *
+ * A `simTest` with the `file` option is loaded like that file.
+ *
  * A scenario is identified by its origin, never by its name. A user's scenario may have the name of a
  * built-in one.
  */
@@ -160,7 +162,8 @@ export class ScenarioLoader {
           : { ...each, name: each.name + suffix, seedPrefix: each.seedPrefix ?? each.name },
       );
     return withOrigin(prepare(file?.scenario ?? completeScenario(test.scenario, testPath)), {
-      source,
+      // The test runner records the same source.
+      source: file?.source ?? source,
       ...(file && { reload: () => prepare(file.reload()) }),
       reference: () => ({ address, file: { source, bundle } }),
     });

@@ -61,7 +61,7 @@ export function recordedScenario(
   const found = loader.load(namesFile(file) ? file : `./${file}`);
   const checksum = found.origin.source?.crc32c;
   // One of several tests has a longer name outside its runner.
-  const isRenamed = crc32c === undefined && namesTestFile(file) && found.name.startsWith(`${name}-`);
+  const isRenamed = namesTestFile(file) && found.name.startsWith(`${name}-`);
   if ((found.name === name || isRenamed) && (crc32c === undefined || crc32c === checksum)) return found;
   const held = crc32c === undefined ? found.name : `${found.name} with crc32c ${checksum}`;
   throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${held}.`);

@@ -143,9 +143,11 @@ export function withLoadErrors<Result>(path: string, evaluate: () => Result): Re
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: a scenario file cannot use top-level await: remove it.`);
-    const help = /'detcd'/.test(String(error))
-      ? ' Install detcd in that project (see docs/how-to/install.md).'
-      : '';
+    const help = /'detcd' does not provide/.test(String(error))
+      ? " The interfaces for new services, runtimes and faults are in 'detcd/extend'."
+      : /'detcd'/.test(String(error))
+        ? ' Install detcd in that project (see docs/how-to/install.md).'
+        : '';
     throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
   }
 }

@@ -57,19 +57,25 @@ export function collect(
 ): CampaignResults {
   const builds = new Map<string, string>();
   const sources: Record<string, SessionSource> = {};
+  const seen = new Set<string>();
   let goalRuns = 0;
   for (const { path, sessions } of files) {
     for (const session of sessions) {
       builds.set(session.build, path);
       if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
-      for (const [name, source] of Object.entries(session.sources)) {
-        const known = sources[name];
-        if (known !== undefined && known.crc32c !== source.crc32c) {
+      for (const name of session.scenarios ?? Object.keys(session.sources)) {
+        const [source, known] = [session.sources[name], sources[name]];
+        if (seen.has(name) && (known === undefined) !== (source === undefined))
           throw new UsageError(
-            `${path}: the scenario file of ${name} has changed since the earlier results (crc32c ${source.crc32c}, not ${known.crc32c}).`,
+            `${path}: some results of ${name} are from ${(source ?? known)?.path}, and others from the built-in scenario. Report them separately.`,
+          );
+        if (known !== undefined && known.crc32c !== source?.crc32c) {
+          throw new UsageError(
+            `${path}: the scenario file of ${name} has changed since the earlier results (crc32c ${source?.crc32c}, not ${known.crc32c}).`,
           );
         }
-        sources[name] = source;
+        seen.add(name);
+        if (source !== undefined) sources[name] = source;
       }
     }
   }

@@ -1,9 +1,11 @@
 /** Common usage errors. None may pass, and each is reported in one line with its source location. */
 import { join } from 'node:path';
 import { types } from 'node:util';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import * as api from '../../scenarios/api.ts';
 import {
+  callback,
+  type Client,
   etcd,
   node,
   run,
@@ -231,4 +233,23 @@ itLong("a test's trace replays from the CLI once a file names its scenario", () 
 itLong('a test file is not mistaken for a scenario', () => {
   const folder = project({ 'a.test.mjs': "import { test } from 'node:test'; test('plain', () => {});" });
   expect(detcdIn(folder, 'run', './a.test.mjs').err).toContain('declares no simTest');
+});
+
+describe.each([
+  ['etcd', {}],
+  ['a callback program', { machines: { a: callback(() => ({})) } }],
+])('client.log on %s', (_, machines) => {
+  it.each([
+    [5, 'expected an object'],
+    [{ text: 5 }, 'has its own `text`'],
+    [{ later: () => 1 }, 'the fields of client.log()'],
+  ])('rejects the fields %j with the line of the call', (fields, message) => {
+    function* workload(client: Pick<Client, 'log' | 'sleep'>): Script {
+      client.log('seen', fields as object);
+      yield* client.sleep(1);
+    }
+    const attempt = (): unknown => run({ ...machines, workload, durationMs: 1000 });
+    expect(attempt).toThrow(message);
+    expect(attempt).toThrow(/usage_errors\.test\.ts:\d+/);
+  });
 });

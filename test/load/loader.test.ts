@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { callback, replay, run } from '../../sim/api/library.ts';
+import { callback, etcd, replay, run } from '../../sim/api/library.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { ScenarioLoader } from '../../sim/load/loader.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -49,6 +49,21 @@ describe('a scenario with the name of a built-in one', () => {
     expect(JSON.parse(out).canary).toMatchObject({ runs: 1, found: 1 });
   });
 
+  itLong('shares no results with the built-in one', () => {
+    const folder = project({ 'calm-days.mjs': idle });
+    const swarm = (name: string, ...flags: string[]) =>
+      detcdIn(folder, 'swarm', name, '--seeds=2', '--duration=1s', '--jobs=1', ...flags);
+    swarm('calm-days', '--out=a', '--shard=1/2');
+    swarm('./calm-days.mjs', '--out=a', '--shard=2/2');
+    const changed = { code: 2, err: expect.stringContaining('--resume: calm-days has changed') };
+    expect(swarm('./calm-days.mjs', '--out=a', '--shard=1/2', '--resume')).toMatchObject(changed);
+    expect(swarm('calm-days', '--out=a', '--shard=2/2', '--resume')).toMatchObject(changed);
+    expect(detcdIn(folder, 'report', 'a')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('Report them separately'),
+    });
+  });
+
   it('cannot share a swarm with the built-in one', () => {
     const path = join(project({ 'calm-days.mjs': idle }), 'calm-days.mjs');
     expect(detcdIn('.', 'swarm', 'calm-days', path)).toMatchObject({
@@ -72,4 +87,28 @@ it('a loader has only the scenarios and services that its entry point supplies',
   // This file has imported the library and the CLI, which supply upstream etcd to their own loaders.
   const scenario = bare.loadObject(findScenario('calm-days'), 'a.test.ts');
   expect(() => runScenario({ scenario, seed: '1', etcd: '3.6' })).toThrow('upstream etcd runs only in Node');
+});
+
+itLong("the trace of a test with the `file` option replays with that file or with the test's", () => {
+  const test = (name: string): string => `simTest('${name}', { seeds: 1, file: './idle.mjs' }, idle);`;
+  const folder = project({
+    'idle.mjs': idle,
+    'a.test.mjs': `import { simTest } from 'detcd'; import idle from './idle.mjs'; ${test('a')} ${test('b')}`,
+  });
+  detcdIn(folder, 'run', 'idle.mjs', '--out=out');
+  for (const scenario of ['idle.mjs', 'a.test.mjs#a'])
+    expect(detcdIn(folder, 'replay', 'out', '--scenario', scenario).out).toContain('identical');
+});
+
+it("upstream etcd is available inside a service of the user's", () => {
+  const machines = { db: { ...etcd({ version: 'no-such-checkout' }), kind: 'mine' } };
+  expect(() => run({ machines })).toThrow('no-such-checkout');
+});
+
+it('an import that belongs to detcd/extend says so', () => {
+  const folder = project({ 'a.mjs': `import { defineFault } from 'detcd'; export default defineFault;` });
+  expect(detcdIn(folder, 'run', 'a.mjs')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("are in 'detcd/extend'"),
+  });
 });

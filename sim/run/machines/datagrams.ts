@@ -5,6 +5,7 @@ import { dropReasons, Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { DropReason } from '../../world/network.ts';
 import type { VirtualMachine } from './machine.ts';
 import { type World, WorldEvent } from '../world/world.ts';
+import { UsageError } from '../../base/usage_error.ts';
 
 /**
  * Thrown when a simulated program misuses its host, for example by sending a value that is not plain data.
@@ -109,12 +110,27 @@ export function copyData(data: unknown, place = 'a message', depth = 0): unknown
   );
 }
 
-/** Copies the fields of a `client.log` call. Throws ProgramError unless they are an object of plain data. */
+/** The fields that every log record has of its own. */
+const reservedFields = ['machine', 'process', 'atMs', 'text'];
+
+/** Copies the fields of a `client.log` call. Throws UsageError unless they are an object of plain data. */
 export function copyLogFields(fields: unknown): object | undefined {
   if (fields === undefined) return undefined;
-  const copy = copyData(fields, 'the fields of client.log()');
-  if (copy !== null && Object.getPrototypeOf(copy) === Object.prototype) return copy;
-  throw new ProgramError('the fields of client.log(): expected an object, such as { value }');
+  const place = 'the fields of client.log()';
+  let copy: unknown;
+  try {
+    copy = copyData(fields, place);
+  } catch (error) {
+    throw error instanceof ProgramError ? new UsageError(error.message) : error;
+  }
+  if (copy === null || Object.getPrototypeOf(copy) !== Object.prototype)
+    throw new UsageError(`${place}: expected an object, such as { value }.`);
+  const reserved = reservedFields.find((name) => Object.hasOwn(copy as object, name));
+  if (reserved !== undefined)
+    throw new UsageError(
+      `${place}: every log record has its own \`${reserved}\`. Give the field another name.`,
+    );
+  return copy as object;
 }
 
 const numberBytes = 8;

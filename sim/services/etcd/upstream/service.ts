@@ -51,11 +51,12 @@ const needsRoot = msg('upstream/needs-root', 'auth is enabled, and the simulator
  * Lets an etcd service run upstream etcd if its options or the run select that. Returns other services
  * unchanged.
  */
-export function withUpstream(service: AnyService): AnyService {
+export function withUpstream<Given extends AnyService>(service: Given): Given {
   if (!isEtcdService(service)) return service;
   return {
     ...service,
-    create: (context) => service.create({ ...context, createUpstream: createUpstreamInstance }),
+    create: (context: ServiceContext) =>
+      service.create({ ...context, createUpstream: createUpstreamInstance }),
   };
 }
 
