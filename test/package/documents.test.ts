@@ -109,9 +109,10 @@ function shortened({ line, code, expectedOutput }: Command): string {
     .replace(/detcd shrink(?!.*--attempts)/, '$& --attempts 30');
 }
 
+/** Replaces numbers and hashes, but not the punctuation after them, which a part of a line may start with. */
 const masked = (text: string): string =>
   text
-    .replaceAll(/\b[\da-f]*\d[\da-f,.]*/g, 'N')
+    .replaceAll(/\b[\da-f]*\d(?:[\da-f]|[,.]\d)*/g, 'N')
     .replaceAll(/\s+/g, ' ')
     .trim();
 

@@ -4,7 +4,8 @@
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { version } from '../../core/version.ts';
@@ -28,7 +29,7 @@ export const typeScriptProject = {
       check: ({ logs }) => logs('ready').length > 0 && unique([1]) });`,
 };
 
-export function setup(): () => void {
+export function setup(): () => Promise<void> {
   process.env['DETCD_INSTALLED'] = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-package-')));
   const npm = (cwd: string, words: string): unknown =>
     execFileSync('npm', [...words.split(' '), '--loglevel=error'], { cwd, env: userEnvironment() });
@@ -40,7 +41,8 @@ export function setup(): () => void {
     write(folder, { 'package.json': '{ "type": "module" }' });
     npm(folder, `install --no-audit --no-fund --ignore-scripts ${tarball()}${more}`);
   }
-  return () => rmSync(home(), { recursive: true, force: true, maxRetries: 3 });
+  // A synchronous removal would keep vitest from ending its workers in time.
+  return () => rm(home(), { recursive: true, force: true, maxRetries: 3 });
 }
 
 export function write(folder: string, files: Readonly<Record<string, string>>): void {
