@@ -51,8 +51,9 @@ describePage('the dashboard of a swarm', (stage) => {
     );
     expect(await accessProblems(page)).toEqual([]);
     await page.locator('.seed').click();
-    await page.waitForSelector('.run');
-    expect(await page.locator('.run-name h1').textContent()).toBe('mine');
+    // A failure with an explanation opens on its report.
+    expect(await page.locator('.report-top').textContent()).toContain('mine');
+    expect(await page.locator('.report-message').textContent()).toContain('exited with code 3');
     expect(errors).toEqual([]);
     await page.close();
   });
