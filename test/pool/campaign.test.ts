@@ -65,7 +65,7 @@ describe('a campaign', () => {
     expect(runner.received).not.toContain('b7');
   });
 
-  it('stops after a failure if it is told to, but not after a canary', async () => {
+  it('stops after a failure that satisfies `stopsAfter`, but not after a canary', async () => {
     const fails = new FakeRunner((run) => (run.seed === '3' ? failsWith(run) : passes(run)));
     await runCampaign({ ...campaign, stopsAfter: isRealFailure }, [fails], () => undefined);
     expect(fails.received).toEqual(['a1', 'b1', 'a2', 'b2', 'a3']);

@@ -45,7 +45,7 @@ describe.skipIf(process.platform !== 'linux')('.ci/run without the conformance d
     ]);
   });
 
-  it('reports those tests as skipped if it is told to', () => {
+  it('reports the conformance tests as skipped with DETCD_CONFORMANCE=none', () => {
     const { status, stdout } = gate('none');
     expect([status, stdout]).toEqual([0, expect.stringMatching(/SKIPPED: .*\n\d\d passed, 0 failed\n$/)]);
     expect(stdout).not.toContain('raft conformance');

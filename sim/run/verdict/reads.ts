@@ -121,7 +121,7 @@ class PropertyReads {
       // A property that returns checker reports may select its violations from the whole log, so an empty
       // log is normal.
       const hasReports = [result].flat().some(isReport);
-      // What `unique` was given shows whether a selection found anything, such as a filter of `logs()`.
+      // The argument of `unique` shows whether a selection, such as a filter of `logs()`, found anything.
       const isOnlyUnique = uniqueLengths.length > 0 && expectedEmpty.length === 0 && !hasReports;
       const comparedNothing = isOnlyUnique && uniqueLengths.every((length) => length === 0);
       if (isOnlyUnique && this.pending.length === 0)
