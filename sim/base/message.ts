@@ -40,10 +40,23 @@ export function msg<Template extends string>(
 ): StructuredMessage {
   if (fields === undefined) return { messageId, fields: {}, message: template };
   const values: StructuredMessage['fields'] = fields;
-  const message = template.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
-    renderField(name, values[name] ?? null),
-  );
+  const parts = partsOf(template);
+  let message = parts[0] as string;
+  for (let at = 1; at < parts.length; at += 2) {
+    const name = parts[at] as string;
+    message += renderField(name, values[name] ?? null) + (parts[at + 1] as string);
+  }
   return { messageId, fields: values, message };
+}
+
+/** Templates are literals, so this cache is bounded. */
+const templateParts = new Map<string, readonly string[]>();
+
+/** Splits a template into its texts, at even positions, and the field names between them. */
+function partsOf(template: string): readonly string[] {
+  let parts = templateParts.get(template);
+  if (parts === undefined) templateParts.set(template, (parts = template.split(/\{(\w+)\}/)));
+  return parts;
 }
 
 /** Wraps text that detcd did not write, such as a user's error message. It is never translated or changed. */

@@ -1,7 +1,7 @@
 /**
  * The in-memory trace of a run, and its digest. Each event is a row in typed columns. Arguments share one
- * flat column, and strings are interned in a table. The trace is append-only, and each row is folded into the
- * digest when it is added.
+ * flat column, and strings are interned in a table. The trace is append-only. Rows are folded into the digest
+ * on demand, because one loop over the columns is cheaper than folding in every caller.
  */
 import { assert } from '../../core/base/assert.ts';
 import { arityOfKind, Kind } from './kinds.ts';
@@ -34,7 +34,10 @@ export class Trace {
   private readonly stringIds = new Map<string, number>();
   private readonly rows = new Digest();
   private readonly texts = new Digest();
+  /** The state of `rows` before each multiple of `digestStride`, as pairs of numbers. */
   private readonly rowStates: number[] = [];
+  /** The number of rows that `rows` covers. */
+  private foldedLength = 0;
 
   /** Appends an event; arguments beyond the kind's arity are ignored. Returns its index. */
   add(kind: number, lane: number, cause: number, a0 = 0, a1 = 0, a2 = 0, a3 = 0): number {
@@ -51,7 +54,6 @@ export class Trace {
   begin(kind: number, lane: number, cause: number): number {
     const index = this.length;
     if (index === this.kinds.length) this.growEvents();
-    if (index % digestStride === 0) this.rowStates.push(...this.rows.save());
     const arity = arityOfKind[kind] as number;
     if (this.argumentsLength + arity > this.argumentsFlat.length) this.growArguments();
     this.timesNs[index] = this.nowNs;
@@ -60,15 +62,11 @@ export class Trace {
     this.causes[index] = cause;
     this.argumentStarts[index] = this.argumentsLength;
     this.length = index + 1;
-    this.rows.fold(kind | (lane << 8));
-    this.rows.foldInteger(this.nowNs);
-    this.rows.fold(cause);
     return index;
   }
 
   argument(value: number): void {
     this.argumentsFlat[this.argumentsLength++] = value;
-    this.rows.foldInteger(value);
   }
 
   /** Interns a string and returns its id in the string table. */
@@ -103,11 +101,13 @@ export class Trace {
 
   /** The digest of all events and strings so far, as 16 hex digits. */
   get digestText(): string {
+    this.foldNewRows();
     return digestOfParts(this.rows, this.texts);
   }
 
   /** The digest of the first `length` rows. It covers string ids, but not the strings themselves. */
   digestBefore(length: number): string {
+    this.foldNewRows();
     if (length === this.length) return this.rows.text;
     const rows = new Digest();
     const block = Math.floor(length / digestStride);
@@ -150,6 +150,13 @@ export class Trace {
     this.causes = taken(from.causes);
     this.argumentStarts = taken(from.argumentStarts);
     this.argumentsFlat = taken(from.argumentsFlat);
+  }
+
+  private foldNewRows(): void {
+    for (; this.foldedLength < this.length; this.foldedLength++) {
+      if (this.foldedLength % digestStride === 0) this.rowStates.push(...this.rows.save());
+      this.foldRow(this.rows, this.foldedLength);
+    }
   }
 
   private foldRow(into: Digest, index: number): void {

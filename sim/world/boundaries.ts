@@ -72,6 +72,7 @@ export function firstWordOf(text: string): string {
  * those with the same kind, target and first word of text, apart from numbers.
  */
 export function siteOf({ machine, kind, target, text }: Boundary): string {
+  if (target === '' && text === '') return `${machine} ${kind}  `;
   return `${machine} ${kind} ${`${target} ${firstWordOf(text)}`.replace(variablePart, '#')}`;
 }
 
@@ -90,6 +91,7 @@ export class Boundaries {
   private readonly clock: { readonly nowNs: number };
   /** Replaced instead of changed, so that a new listener does not receive the current boundary. */
   private listeners: readonly ((boundary: PassedBoundary) => void)[] = [];
+  /** The sites that were passed at `ordinalsNs`, and how often. */
   private readonly ordinals = new Map<string, number>();
   private ordinalsNs = -1;
   private readonly afterTurnTasks: (() => void)[] = [];
@@ -119,7 +121,8 @@ export class Boundaries {
     const site = siteOf(boundary);
     const ordinal = ordinals.get(site) ?? 0;
     ordinals.set(site, ordinal + 1);
-    this.current = { ...boundary, site, ordinal };
+    const { machine, kind, target, text } = boundary;
+    this.current = { machine, kind, target, text, site, ordinal };
     try {
       for (const listener of this.listeners) listener(this.current);
     } catch (error) {

@@ -51,6 +51,8 @@ export class V2Store {
   private readonly namespaces: readonly ByteString[];
   private stats = new V2Stats();
   private formatVersion = 2;
+  /** The last result of `save`. Most snapshots find the store unchanged, because few clusters use v2. */
+  private saved: { readonly index: number; readonly stats: string; readonly bytes: Uint8Array } | null = null;
 
   /** `namespaces` are directories directly under the root. They and the root are read-only. */
   constructor(namespaces: readonly ByteString[] = [clusterNamespace, keysNamespace]) {
@@ -228,15 +230,23 @@ export class V2Store {
     return this.hub.watch(cleanPath(path), { ...options, sinceIndex }, this.currentIndex);
   }
 
-  /** Serializes the store as JSON for a snapshot, as etcd does. Watchers are not included. */
+  /**
+   * Serializes the store as JSON for a snapshot, as etcd does. Watchers are not included. The caller must not
+   * modify the bytes.
+   */
   save(): Uint8Array {
-    return saveStore({
+    // Every change of the tree or the history raises the index.
+    const [index, stats] = [this.currentIndex, this.stats.json(0)];
+    if (this.saved?.index === index && this.saved.stats === stats) return this.saved.bytes;
+    const bytes = saveStore({
       root: this.keys.root,
       history: this.hub.history.state(),
       currentIndex: this.currentIndex,
       stats: this.stats,
       version: this.formatVersion,
     });
+    this.saved = { index, stats, bytes };
+    return bytes;
   }
 
   /**
@@ -248,6 +258,7 @@ export class V2Store {
     this.keys.reset(saved.root, saved.currentIndex);
     this.hub.history.restore(saved.history);
     this.stats = saved.stats;
+    this.saved = null;
     this.formatVersion = saved.version;
   }
 

@@ -37,6 +37,20 @@ describe('the v2 store in a snapshot', () => {
     expect(recovered(emptyStoreJson).saved()).toBe(emptyStoreJson);
   });
 
+  it('is serialized again only after a write, a counted read or a recovery', () => {
+    const [bench, other] = [new Bench(), new Bench()];
+    bench.put('/a', 'mine');
+    other.put('/a', 'theirs');
+    expect(bench.store.save()).toBe(bench.store.save());
+    // Both stores have the same index and the same counters.
+    bench.store.recovery(other.store.save());
+    expect(bench.saved()).toContain('theirs');
+    bench.get('/a');
+    expect(bench.saved()).toContain('"getsSuccess":1');
+    bench.put('/a', 'later');
+    expect(bench.saved()).toContain('later');
+  });
+
   it('round-trips arbitrary values, expiries, the history and the counters', () => {
     const bench = new Bench();
     bench.put('/ü<&>/"\\', '\u2028\u2029\t\r\n\u0000\u007f\u{1f600}', bench.ttl(77n));

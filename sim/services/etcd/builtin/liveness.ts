@@ -361,6 +361,16 @@ const pollIntervalNs = 100 * nsPerMs;
  */
 const slowSyncNs = 10 * nsPerMs;
 
+/**
+ * Lists the obligations of all items. It is `items.flatMap(pending)`, which V8 never inlines and runs several
+ * times slower. The rules run ten times in each virtual second.
+ */
+function obligationsOf<Item>(items: readonly Item[], pending: (item: Item) => readonly Overdue[]): Overdue[] {
+  const all: Overdue[] = [];
+  for (const item of items) for (const each of pending(item)) all.push(each);
+  return all;
+}
+
 const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 3500,
@@ -380,7 +390,7 @@ const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 3500,
     pending: (health) =>
-      health.leaders.flatMap(({ number, member }) => {
+      obligationsOf(health.leaders, ({ number, member }) => {
         const to = member?.transferee ?? 0;
         return to === 0
           ? []
@@ -477,7 +487,7 @@ const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 1000,
     pending: ({ healthy, stableSinceNs, cluster: { world } }) =>
-      (stableSinceNs <= world.scheduler.nowNs ? healthy : []).flatMap(({ number, peerActivity }) =>
+      obligationsOf(stableSinceNs <= world.scheduler.nowNs ? healthy : [], ({ number, peerActivity }) =>
         healthy
           .filter((other) => other.number !== number && peerActivity.isSilent(other.number))
           .map(
@@ -525,7 +535,7 @@ const livenessRules: readonly LivenessRule[] = [
     // a lost read, so that retries cannot hide a bug.
     withinMs: 300,
     pending: (health) =>
-      health.healthy.flatMap(({ number, openRequests }) => {
+      obligationsOf(health.healthy, ({ number, openRequests }) => {
         for (const { envelope, arrivedNs } of openRequests.values()) {
           // Members retry lost reads, so a read must complete even if it arrived during a fault.
           const fromNs = envelope.request.kind === 'range' ? health.cluster.world.scheduler.nowNs : arrivedNs;
@@ -565,7 +575,7 @@ const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 500,
     pending: ({ cluster }) =>
-      cluster.processes.flatMap((each) => missedTimeouts(each, cluster.world.scheduler.nowNs)),
+      obligationsOf(cluster.processes, (each) => missedTimeouts(each, cluster.world.scheduler.nowNs)),
   },
   {
     withinMs: 500,
@@ -588,7 +598,7 @@ const livenessRules: readonly LivenessRule[] = [
   {
     withinMs: 700,
     pending: ({ cluster, stableSinceNs }) =>
-      cluster.clients.flatMap((client) =>
+      obligationsOf(cluster.clients, (client) =>
         client
           .unrenewed(stableSinceNs)
           .map(
@@ -609,7 +619,7 @@ const livenessRules: readonly LivenessRule[] = [
     // stream at most polls, but its stream id keeps changing, which counts as progress.
     withinMs: 500,
     pending: ({ cluster }) =>
-      cluster.clients.flatMap(({ number, unresumedWatch, lastStream }) =>
+      obligationsOf(cluster.clients, ({ number, unresumedWatch, lastStream }) =>
         unresumedWatch === undefined
           ? []
           : [
@@ -649,6 +659,7 @@ function missedTimeouts(
   nowNs: number,
 ): Overdue[] {
   if (!serves || !clock.isTrue) return [];
+  if (openRequests.size + openV2Calls.size === 0) return [];
   const lateNs = nowNs - config.requestTimeoutMs * nsPerMs;
   for (const { arrivedNs, envelope } of openRequests.values()) {
     if (arrivedNs > lateNs) break;
@@ -685,9 +696,9 @@ function missedTimeouts(
 function unnotified({ cluster: { clients, world }, stableSinceNs, laggedNs }: ClusterHealth): Overdue[] {
   const fromNs = world.scheduler.nowNs - 3 * world.knob('watchProgressIntervalMs') * nsPerMs;
   if (Math.max(stableSinceNs, laggedNs) > fromNs) return [];
-  return clients
-    .flatMap(({ openWatches, isDeaf, takeEveryMs }) => (isDeaf || takeEveryMs > 0 ? [] : openWatches))
-    .flatMap(({ id, client, request, responses }) => {
+  const listening = clients.filter(({ isDeaf, takeEveryMs }) => !isDeaf && takeEveryMs <= 0);
+  return obligationsOf(listening, ({ openWatches }) =>
+    obligationsOf(openWatches, ({ id, client, request, responses }) => {
       const last = responses.at(-1);
       const hasBegun = last !== undefined && (request.start_revision ?? 0) <= last.response.header.revision;
       return request.progress_notify === true && hasBegun && last.ns < fromNs
@@ -700,7 +711,8 @@ function unnotified({ cluster: { clients, world }, stableSinceNs, laggedNs }: Cl
               ),
           ]
         : [];
-    });
+    }),
+  );
 }
 
 /**
@@ -719,7 +731,7 @@ function awaitsNext({ watches, store }: MemberState): boolean {
  * dropped or rejected.
  */
 function unrevoked({ leaders, healthy }: ClusterHealth, fromNs: number): Overdue[] {
-  return leaders.flatMap((leader) => {
+  return obligationsOf(leaders, (leader) => {
     const { number, member, clock } = leader;
     const state = member?.transferee === 0 && healthy.includes(leader) ? member.state : null;
     // Find the expired leases by scanning all leases rather than through the lessor's expiry queue, so that a
@@ -835,8 +847,8 @@ export class LivenessChecker {
       invariants.audit.checkDataStructures(number, state);
       if (state.auth.revision > this.authRevision) this.authChangedNs = nowNs;
       this.authRevision = Math.max(this.authRevision, state.auth.revision);
-      if (state.watches.unsyncedCount + state.watches.victimCount > 0 || awaitsNext(state))
-        this.laggedNs = nowNs;
+      const { syncedCount, unsyncedCount, victimCount } = state.watches;
+      if (unsyncedCount + victimCount > 0 || (syncedCount > 0 && awaitsNext(state))) this.laggedNs = nowNs;
     }
     health.laggedNs = this.laggedNs;
     health.authChangedNs = this.authChangedNs;

@@ -32,7 +32,11 @@ export class ArmedFailpoints {
   }
 
   pass(site: string): void {
-    if (this.armed.length === 0) return;
+    // A member passes several failpoints in each event, so the usual case must not allocate.
+    for (const one of this.armed) if (one.site === site) return this.reach(site);
+  }
+
+  private reach(site: string): void {
     const reached = this.armed.filter((one) => one.site === site);
     const due = reached.find(({ skip }) => skip === 0);
     for (const one of reached) one.skip--;
