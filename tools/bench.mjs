@@ -57,6 +57,11 @@ const benchmarks = {
     targets: compiled,
     entry: 'dist/test/mutants/main.js',
   },
+  work: {
+    purpose: 'noise-free counts of the work of fixed runs, against their record',
+    targets: ['program'],
+    entry: 'tools/work_count/main.mjs',
+  },
   verdict: {
     purpose: 'time to a verdict, optionally against another commit',
     targets: ['program', 'report'],

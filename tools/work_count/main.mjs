@@ -1,0 +1,155 @@
+// The noise-free benchmark: `npm run bench -- work`. It counts the work of the fixed runs (runs.mjs, count.mjs), and
+// compares it with record.json (compare.mjs). The merge gate runs it.
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+import { fail, root } from '../setup.mjs';
+import { differences, formatChange, recordOf } from './compare.mjs';
+import { countWork } from './count.mjs';
+import { fixedRuns } from './runs.mjs';
+
+const usage = `usage: npm run bench -- work [RUN...] [OPTIONS]
+
+Counts the executed tokens and the allocated bytes of fixed runs, and fails if they differ from
+tools/work_count/record.json. The counts do not depend on the machine or its load.
+
+The runs are ${Object.keys(fixedRuns).join(', ')}.
+
+  --update REASON  record the new counts, with the reason for the change
+  --repeat N       count each run N times, and print the spread
+  --calibrate      compare the counts with CPU time, for catalogue scenarios`;
+
+/** @typedef {import('./count.mjs').Work} Work */
+/** @typedef {Work & { node: number, reason: string }} RecordedWork */
+
+const recordPath = join(root, 'tools/work_count/record.json');
+const program = join(root, 'dist/program');
+const simulate = [join(root, 'tools/work_count/simulate.mjs'), program];
+const units = /** @type {const} */ (['tokens', 'bytes']);
+const nodeMajor = Number.parseInt(process.versions.node, 10);
+
+const print = (line = '') => process.stdout.write(`${line}\n`);
+/** @type {(name: string, cells: string[]) => void} */
+const printRow = (name, cells) => print(name.padEnd(24) + cells.map((cell) => cell.padStart(12)).join(''));
+/** @param {number} count */
+const millions = (count) => `${(count / 1e6).toFixed(1)} M`;
+
+function parseOptions() {
+  try {
+    const { values, positionals } = parseArgs({
+      allowPositionals: true,
+      options: {
+        update: { type: 'string' },
+        repeat: { type: 'string', default: '1' },
+        calibrate: { type: 'boolean' },
+        help: { type: 'boolean' },
+      },
+    });
+    const unknown = positionals.find((name) => !Object.hasOwn(fixedRuns, name));
+    if (unknown !== undefined) throw new Error(`there is no run "${unknown}".`);
+    if (values.update?.trim() === '') throw new Error('--update: expected the reason for the change.');
+    if (!/^[1-9]\d*$/.test(values.repeat))
+      throw new Error(`--repeat ${values.repeat}: expected a whole number from 1.`);
+    const names = positionals.length > 0 ? positionals : Object.keys(fixedRuns);
+    return { ...values, names, repeat: Number(values.repeat) };
+  } catch (error) {
+    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
+  }
+}
+
+/**
+ * Returns why a run cannot be measured on this machine, or null.
+ * @param {import('./runs.mjs').FixedRun | undefined} run
+ */
+async function missingTool({ needs } = {}) {
+  /** @param {string} path */
+  const load = (path) => import(pathToFileURL(join(root, 'dist/sim/runtimes', path)).href);
+  if (needs === 'go' && !(await load('go/toolchain.js')).hasGo()) return 'it needs Go';
+  if (needs === 'postgres' && !(await load('posix/engine.js')).hasEngine(needs))
+    return 'it needs the engine from `npm run engines -- postgres`';
+  return null;
+}
+
+/** @param {number[]} counts */
+const spreadOf = (counts) => `${((100 * Math.max(...counts)) / Math.min(...counts) - 100).toFixed(2)} %`;
+
+/** Counts the chosen runs, and then checks or updates their records. */
+async function checkRecord() {
+  /** @type {Record<string, RecordedWork>} */
+  const record = JSON.parse(readFileSync(recordPath, 'utf8'));
+  const problems = [];
+  printRow('RUN', ['tokens', 'to record', 'bytes', 'to record']);
+  for (const name of options.names) {
+    const missing = await missingTool(fixedRuns[name]);
+    if (missing !== null) {
+      print(`${name}: SKIPPED, because ${missing}`);
+      continue;
+    }
+    execFileSync(process.execPath, [...simulate, name, 'prepare']);
+    const all = Array.from({ length: options.repeat }, () => countWork([...simulate, name], program));
+    const work = /** @type {Work} */ (all[0]);
+    const recorded = record[name];
+    const cells = [];
+    for (const unit of units) {
+      // Allocations depend on the version of V8.
+      const known = unit === 'tokens' || recorded?.node === nodeMajor ? recorded?.[unit] : undefined;
+      cells.push(millions(work[unit].total), known ? formatChange(work[unit].total, known.total) : 'none');
+      if (known)
+        problems.push(...differences(work[unit], known).map((line) => `  ${name}, ${unit}, ${line}`));
+    }
+    printRow(name, cells);
+    if (all.length > 1)
+      printRow(
+        `  spread of ${all.length}`,
+        units.flatMap((unit) => [spreadOf(all.map((each) => each[unit].total)), '']),
+      );
+    if (options.update !== undefined)
+      record[name] = {
+        reason: options.update,
+        node: nodeMajor,
+        tokens: recordOf(work.tokens),
+        bytes: recordOf(work.bytes),
+      };
+    else if (recorded === undefined) problems.push(`  ${name}: it has no record`);
+  }
+  if (options.update !== undefined) return writeFileSync(recordPath, `${JSON.stringify(record, null, 2)}\n`);
+  if (problems.length === 0) return;
+  print(`\nThe work differs from tools/work_count/record.json:\n${problems.join('\n')}`);
+  print('If that is intended, run `npm run bench -- work --update "THE REASON"` and commit the record.');
+  process.exitCode = 1;
+}
+
+/** Scenarios whose cost differs by a factor of about fifty. */
+const calibrated = [
+  'swim-death',
+  'zookeeper',
+  'calm-days',
+  'power-failure',
+  'leader-isolated',
+  'everything-at-once',
+  'node',
+  'go',
+];
+
+/** Prints the counts of several scenarios next to their CPU time. */
+async function calibrate() {
+  printRow('SCENARIO', ['CPU ms', 'tokens', 'ns/token', 'bytes', 'ns/byte']);
+  const start = countWork([...simulate, 'start'], program);
+  for (const name of calibrated) {
+    if ((await missingTool(fixedRuns[name])) !== null) continue;
+    const cpuNs = 1e9 * Number(execFileSync(process.execPath, [...simulate, name, 'time']));
+    const work = countWork([...simulate, name], program);
+    // The CPU time does not include loading detcd.
+    const counts = units.map((unit) => work[unit].total - start[unit].total);
+    printRow(name, [
+      (cpuNs / 1e6).toFixed(0),
+      ...counts.flatMap((count) => [millions(count), (cpuNs / count).toFixed(1)]),
+    ]);
+  }
+}
+
+const options = parseOptions();
+if (options.help) print(usage);
+else await (options.calibrate ? calibrate() : checkRecord());

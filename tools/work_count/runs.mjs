@@ -1,0 +1,66 @@
+// The fixed runs whose work is recorded: at least one for each runtime. They are short, because counting makes a
+// process several times slower.
+import { join } from 'node:path';
+import { root } from '../setup.mjs';
+
+/** @typedef {typeof import('detcd')} Detcd */
+/**
+ * @typedef {object} FixedRun
+ * @property {(detcd: Detcd) => Parameters<Detcd['run']>[0]} scenario
+ * @property {number[]} seeds
+ * @property {number} durationMs
+ * @property {'go' | 'postgres'} [needs]  An optional tool. The run is skipped without it.
+ */
+
+const probe = join(root, 'test/runtimes/go/testdata/probe');
+
+/** @type {Record<string, FixedRun>} */
+export const fixedRuns = {
+  // Only loads the library.
+  start: { scenario: () => 'calm-days', seeds: [], durationMs: 1000 },
+  etcd: { scenario: () => 'leader-isolated', seeds: [1, 2, 3], durationMs: 6000 },
+  'etcd with all faults': { scenario: () => 'everything-at-once', seeds: [3], durationMs: 10_000 },
+  callback: { scenario: () => 'zookeeper', seeds: [1], durationMs: 10_000 },
+  node: {
+    scenario: ({ etcd, node }) => ({
+      machines: {
+        etcd: etcd({ members: 3 }),
+        worker: node(join(root, 'tools/verdict/billing/worker.mjs'), {
+          count: 2,
+          env: { ETCD: 'etcd:2379' },
+        }),
+        journal: node(join(root, 'tools/bugs/classic/two-appends/app.cjs'), { mayFail: true }),
+      },
+      recoveryMs: 1000,
+    }),
+    seeds: [1],
+    durationMs: 5000,
+  },
+  go: {
+    scenario: ({ go }) => ({
+      machines: {
+        echo: go(probe, { args: ['echo'], mayFail: true }),
+        client: go(probe, { count: 4, args: ['dial', 'echo:7'], mayFail: true }),
+        journal: go(probe, { args: ['journal'], mayFail: true }),
+      },
+    }),
+    seeds: [1],
+    durationMs: 20_000,
+    needs: 'go',
+  },
+  posix: {
+    scenario: ({ node, postgres }) => ({
+      machines: {
+        db: postgres({ setup: join(root, 'examples/write-skew/schema.sql') }),
+        doctor: node(join(root, 'examples/write-skew/doctor.ts'), {
+          count: 2,
+          env: { DATABASE_URL: 'postgres://postgres@db/postgres', ISOLATION: 'serializable' },
+        }),
+      },
+      recoveryMs: 1000,
+    }),
+    seeds: [1],
+    durationMs: 10_000,
+    needs: 'postgres',
+  },
+};

@@ -1,0 +1,24 @@
+// Samples the allocations of the main thread, for count.mjs, which preloads this file. The profile goes to the
+// directory of the coverage files.
+import { writeFileSync } from 'node:fs';
+import { Session } from 'node:inspector';
+import { setFlagsFromString } from 'node:v8';
+import { isMainThread } from 'node:worker_threads';
+
+if (isMainThread) {
+  const session = new Session();
+  session.connect();
+  const collected = { includeObjectsCollectedByMajorGC: true, includeObjectsCollectedByMinorGC: true };
+  // At this interval, the sampling error of a file is a seventh of the rise that compare.mjs rejects.
+  session.post('HeapProfiler.startSampling', { samplingInterval: 4096, ...collected });
+  process.on('exit', () => {
+    // Only a collection reports the bytes that were allocated since the last one.
+    globalThis.gc?.();
+    // Writing the profile is not part of the work.
+    setFlagsFromString('--no-trace-gc-nvp');
+    session.post('HeapProfiler.stopSampling', (error, result) => {
+      if (error !== null) throw error;
+      writeFileSync(`${process.env.NODE_V8_COVERAGE}/heap.json`, JSON.stringify(result.profile.head));
+    });
+  });
+}

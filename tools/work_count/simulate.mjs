@@ -1,0 +1,24 @@
+// The process whose work is counted: `node simulate.mjs PROGRAM NAME [MODE]`. PROGRAM is the directory of detcd's
+// bundle. NAME is a fixed run, or a catalogue scenario, of which it runs one seed. The modes are:
+//
+//     prepare   only fill the caches of compilers and database setups
+//     time      print the CPU seconds of the run once V8 has optimized it
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { fixedRuns } from './runs.mjs';
+
+const [program = '', name = '', mode] = process.argv.slice(2);
+/** @type {import('./runs.mjs').Detcd} */
+const detcd = await import(pathToFileURL(join(program, 'library.js')).href);
+const { scenario, seeds, durationMs } = fixedRuns[name] ?? { scenario: () => name, seeds: [1] };
+
+/** Returns the CPU seconds that the runs took. */
+function simulate(options = { durationMs }) {
+  const before = process.cpuUsage();
+  for (const seed of seeds) detcd.run(scenario(detcd), { seed, ...options });
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / 1e6;
+}
+
+if (mode === 'time') process.stdout.write(`${Math.min(...Array.from({ length: 12 }, () => simulate()))}\n`);
+else simulate(mode === 'prepare' ? { durationMs: 1000 } : undefined);
