@@ -1,15 +1,24 @@
 /**
- * A cache on the real disk for the results of compilers, shared by all threads and detcd processes of a user.
- * An entry's name is the hash of everything that determines it, so it never goes stale. An entry is renamed
- * into place once it is complete, so concurrent writers are safe. The cache is optional: if it cannot be read
+ * A cache on the real disk for the results of compilers and setups, shared by all threads and detcd processes
+ * of a user. An entry's name is the hash of everything that determines it, so it never goes stale. An entry
+ * is renamed into place once it is complete, so concurrent writers are safe. It starts with a checksum,
+ * because a power loss can leave a renamed file without its data. The cache is optional: if it cannot be read
  * or written, the result is computed.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import thread from 'node:process';
+import { fileURLToPath } from 'node:url';
+import { deserialize, serialize } from 'node:v8';
 import { threadId } from 'node:worker_threads';
+import { packageRoot } from '../../../core/host/package_root.ts';
 
+/** Part of every name, so that versions of detcd with different formats do not overwrite each other. */
+const format = 2;
+const checksumBytes = 32;
+/** Writing a larger entry always cleans up. */
+const smallEntryBytesMax = 2 ** 18;
 const entryAgeMsMax = 30 * 24 * 3_600_000;
 const bytesMax = 256 * 2 ** 20;
 /** The directory of all caches, or null if caching is disabled. */
@@ -32,35 +41,86 @@ export function contentHash(data: string | Uint8Array): string {
   return createHash('sha256').update(data).digest('hex');
 }
 
+let knownCodeHash: string | undefined;
+
+/** Returns a hash of the detcd that is running, for a result that the simulator computes. */
+export function ownCodeHash(): string {
+  return (knownCodeHash ??= codeHashOf(packageRoot));
+}
+
+/** Returns a hash of a package's built code, and of the package.json that pins its compilers. */
+export function codeHashOf(root: URL): string {
+  const folder = fileURLToPath(new URL('dist/program', root));
+  const hash = createHash('sha256').update(readFileSync(new URL('package.json', root)));
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  for (const name of names.filter((each) => /\.(?:c?js|wasm)$/.test(each)).sort((a, b) => (a < b ? -1 : 1)))
+    hash.update(`${name}\0`).update(readFileSync(join(folder, name)));
+  return hash.digest('hex');
+}
+
 /**
- * Returns the result of `compute`, which must be JSON and depend only on `inputs`. If it also depends on
- * something that is known only afterwards, `isValid` checks that for a stored result. Errors are not cached.
+ * Returns the result of `compute`, which must be plain data and depend only on `inputs` (JSON). If it also
+ * depends on something that is known only afterwards, `isValid` checks that for a stored result. Errors are
+ * not cached.
  */
 export function cachedOnDisk<Result>(
   inputs: readonly unknown[],
   compute: () => Result,
   isValid: (stored: Result) => boolean = () => true,
 ): Result {
-  if (cacheFolder === null) return compute();
-  const name = contentHash(JSON.stringify(inputs));
-  const file = join(cacheFolder, name);
+  const file = entryPathOf(inputs);
+  if (file === null) return compute();
+  const bytes = readEntry(file);
   try {
-    const stored = JSON.parse(readFileSync(file, 'utf8')) as Result;
-    if (isValid(stored)) return stored;
+    if (bytes !== undefined) {
+      const stored = deserialize(bytes) as Result;
+      if (isValid(stored)) return stored;
+    }
   } catch {
-    // The entry is missing or damaged.
+    // A later version of Node wrote the entry, or a file that `isValid` reads is gone.
   }
   const result = compute();
+  writeEntry(file, serialize(result));
+  return result;
+}
+
+/** Returns the path of the entry for these inputs (JSON), or null if caching is disabled. */
+export function entryPathOf(inputs: readonly unknown[]): string | null {
+  return cacheFolder && join(cacheFolder, contentHash(JSON.stringify([format, inputs])));
+}
+
+function checksumOf(file: string, bytes: Uint8Array): Buffer {
+  return createHash('sha256').update(basename(file)).update(bytes).digest();
+}
+
+/** Returns an entry's bytes, or undefined if it is missing, damaged or a copy of another entry. */
+export function readEntry(file: string): Buffer | undefined {
   try {
-    mkdirSync(cacheFolder, { recursive: true, mode: 0o700 });
-    writeFileSync(file + temporarySuffix, JSON.stringify(result));
-    renameSync(file + temporarySuffix, file);
-    // One write in 256 cleans up.
-    if (name.startsWith('00')) pruneCache(cacheFolder, statSync(file).mtimeMs);
+    const all = readFileSync(file);
+    const bytes = all.subarray(checksumBytes);
+    return checksumOf(file, bytes).equals(all.subarray(0, checksumBytes)) ? bytes : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Writes an entry in one step, or not at all. It never throws. */
+export function writeEntry(file: string, bytes: Uint8Array): void {
+  const temporary = file + temporarySuffix;
+  try {
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    try {
+      writeFileSync(temporary, Buffer.concat([checksumOf(file, bytes), bytes]));
+      renameSync(temporary, file);
+    } finally {
+      rmSync(temporary, { force: true });
+    }
+    // One small write in 256 cleans up.
+    if (bytes.length > smallEntryBytesMax || basename(file).startsWith('00'))
+      pruneCache(dirname(file), statSync(file).mtimeMs);
   } catch {
     // The disk is read-only or full, or another process is cleaning up.
   }
-  return result;
 }
 
 /**

@@ -1,22 +1,16 @@
 /**
  * The user's real directories, which a program sees as the read-only lower layer of its machine's filesystem.
  */
-import real from 'node:fs';
-import { dirname, join, sep } from 'node:path';
-import type { VirtualDisk } from '../../world/disk/disk.ts';
-import { type FileEntry, inodeOf, type LowerLayer } from '../../world/disk/inodes.ts';
-import type { Node } from '../../world/disk/names.ts';
+import { join, sep } from 'node:path';
+import type { FileEntry, LowerLayer } from '../../world/disk/inodes.ts';
+import { hostFiles } from './host_inputs.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
 export const isWithin = (path: string, ancestor: string): boolean =>
   path === ancestor || path.startsWith(`${ancestor}/`);
 
 /** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */
-export function packageOf(file: string): string {
-  for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder))
-    if (real.existsSync(join(folder, 'package.json'))) return folder;
-  return dirname(file);
-}
+export const { packageOf } = hostFiles;
 
 /**
  * Maps real directories to the paths at which a simulated program sees them, such as /app. The simulated
@@ -47,14 +41,12 @@ export class Mounts implements LowerLayer {
   find(path: string): FileEntry | null {
     const file = this.realPathOf(path);
     if (file === null) return this.mountedBelow(path).length > 0 ? { isDirectory: true, size: 0 } : null;
-    if (!real.existsSync(file)) return null;
-    const stats = real.statSync(file);
-    return { isDirectory: stats.isDirectory(), size: stats.size };
+    return hostFiles.entry(file);
   }
 
   list(path: string): string[] {
     const folder = this.realPathOf(path);
-    return folder === null ? this.mountedBelow(path) : real.readdirSync(folder);
+    return folder === null ? this.mountedBelow(path) : hostFiles.names(folder);
   }
 
   /** Returns the names in the directory `path` that lead to a mount point. */
@@ -64,7 +56,7 @@ export class Mounts implements LowerLayer {
   }
 
   read(path: string): Uint8Array {
-    return real.readFileSync(this.realPathOf(path) as string);
+    return hostFiles.bytes(this.realPathOf(path) as string);
   }
 
   /** Returns the simulated path of a real file. A package outside the project is mounted on first use. */
@@ -90,22 +82,4 @@ export class Mounts implements LowerLayer {
       text,
     );
   }
-}
-
-/**
- * Returns the real files and directories that the Node programs of a machine have looked up. The modules of
- * installed packages are not among them, because the loader reads those directly.
- */
-export function realPathsUsedOn({ root }: VirtualDisk): string[] {
-  const paths: string[] = [];
-  const layers = new Set<LowerLayer | undefined>();
-  const visit = (node: Node): void => {
-    const { lowerFile, lowerDirectory } = inodeOf(node);
-    layers.add(lowerFile?.layer);
-    paths.push((lowerFile ?? lowerDirectory)?.path ?? '');
-    if (node.kind === 'directory') for (const child of node.live.values()) visit(child);
-  };
-  visit(root);
-  const mounts = [...layers].filter((layer) => layer instanceof Mounts);
-  return mounts.flatMap((each) => paths.flatMap((path) => each.realPathOf(path) ?? []));
 }

@@ -10,6 +10,7 @@
  * the simulation still sees all calls in program order.
  */
 
+import type { HostInput } from './host_inputs.ts';
 import type { PortMessage } from './task_ports.ts';
 
 declare const argumentTypes: unique symbol;
@@ -114,6 +115,10 @@ export interface WorkerCalls {
   /** Frees the resources that Node still holds for processes that have ended. */
   release(processes: readonly number[]): void;
   closeSession(session: number): void;
+  /** Returns all that the thread has read from the host for its programs. */
+  hostInputs(): HostInput[];
+  /** Whether the thread's programs would get the same results from these reads. */
+  areUnchanged(inputs: readonly HostInput[]): boolean;
 }
 
 /** The methods of the simulation's thread that the worker can call while it runs a process. */

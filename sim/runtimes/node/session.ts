@@ -14,6 +14,7 @@ import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import type { World } from '../../run/world/world.ts';
 import { Channel } from './channel.ts';
+import { type HostInput, recording } from './host_inputs.ts';
 import type { ProgramFiles, WorkerCalls, WorldCalls } from './protocol.ts';
 
 /**
@@ -97,6 +98,12 @@ class WorkerThread {
     }
   }
 
+  /** Ends a session in this thread. If inputs are being recorded, it adds those of this thread. */
+  closeSession(id: number): void {
+    this.call(turnMsMax, (worker) => worker.closeSession(id));
+    recording.log?.merge(this.call(prepareMsMax, (worker) => worker.hostInputs()));
+  }
+
   /** Ends the thread, which must be idle. */
   retire(): void {
     this.isTerminated = true;
@@ -155,13 +162,24 @@ const spareThreadsMax = 8;
 /** Each takes about 50 MB. */
 const borrowedThreadsMax = 64;
 
+function currentThread(): WorkerThread {
+  return (sharedThread = sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(true));
+}
+
 /**
- * Makes the next run start a new worker, in which no program has run. Does nothing while a run is open, or
- * under a debugger, which is attached to this worker.
+ * Makes the next run start a new worker, in which no program has run. Open runs keep the old one until they
+ * end. Does nothing under a debugger, which is attached to this worker.
  */
 export function retireWorker(): void {
   for (const thread of spareThreads.splice(0)) thread.retire();
-  if (sharedThread?.openSessions === 0 && process.env['DETCD_INSPECT'] === undefined) sharedThread.retire();
+  if (process.env['DETCD_INSPECT'] !== undefined) return;
+  if (sharedThread?.openSessions === 0) sharedThread.retire();
+  sharedThread = null;
+}
+
+/** Whether the programs of the next run would get the same results from these reads. */
+export function areUnchangedInWorker(inputs: readonly HostInput[]): boolean {
+  return inputs.length === 0 || currentThread().call(prepareMsMax, (worker) => worker.areUnchanged(inputs));
 }
 
 /**
@@ -170,8 +188,7 @@ export function retireWorker(): void {
  */
 export class WorkerSession {
   readonly id = ++sessionCount;
-  private readonly thread = (sharedThread =
-    sharedThread?.isTerminated === false ? sharedThread : new WorkerThread(true));
+  private readonly thread = currentThread();
   /** The real threads of the programs' worker threads, by process id. */
   private readonly borrowed = new Map<number, WorkerThread>();
   /** Those whose worker thread has ended. One may still be blocked, or in the middle of its last turn. */
@@ -210,7 +227,8 @@ export class WorkerSession {
     for (const thread of this.returned.splice(0)) {
       if (thread.isTerminated) continue;
       // Any call but a wake-up ends a thread that is blocked, and has no other effect then.
-      thread.call(turnMsMax, (worker) => (worker.release([]), worker.closeSession(this.id)));
+      thread.call(turnMsMax, (worker) => worker.release([]));
+      thread.closeSession(this.id);
       if (spareThreads.length < spareThreadsMax) spareThreads.push(thread);
       else thread.retire();
     }
@@ -234,7 +252,8 @@ export class WorkerSession {
     if (this.isClosed || this.thread.isTerminated) return;
     this.isClosed = true;
     this.thread.openSessions--;
-    this.thread.call(turnMsMax, (worker) => worker.closeSession(this.id));
+    this.thread.closeSession(this.id);
+    if (this.thread !== sharedThread && this.thread.openSessions === 0) this.thread.retire();
   }
 }
 

@@ -9,12 +9,11 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { deflateSync, inflateSync } from 'node:zlib';
-import { version } from '../../../core/version.ts';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { type FileEntry, inodeOf, lowerBytesOf, type LowerLayer, Tree } from '../../world/disk/inodes.ts';
 import type { Node } from '../../world/disk/names.ts';
-import { cachedOnDisk } from '../node/disk_cache.ts';
+import { cachedOnDisk, ownCodeHash } from '../node/disk_cache.ts';
 
 /** A file, a directory or a symbolic link of an image. */
 export interface ImageEntry extends FileEntry {
@@ -132,18 +131,20 @@ export function captureImage(machine: VirtualMachine, root: string): FileImage {
 }
 
 /**
- * Returns the image that `prepare` computes, which must depend only on the engine and on `inputs` (JSON). It
- * is cached in this thread and on the real disk, so `prepare` runs once for all seeds. Errors are not cached.
+ * Returns the image that `prepare` computes, which must depend only on detcd, the engine and `inputs` (JSON).
+ * It is cached in this thread and on the real disk, so `prepare` runs once for all seeds. Errors are not
+ * cached.
  */
 export function cachedImage(
   engine: { readonly hash: string },
   inputs: readonly unknown[],
   prepare: () => FileImage,
 ): FileImage {
-  const allInputs = ['posix image', version, engine.hash, ...inputs];
+  const allInputs = ['posix image', ownCodeHash(), engine.hash, ...inputs];
   const key = JSON.stringify(allInputs);
   const image =
-    cachedImages.get(key) ?? withoutWatchdog(() => decode(cachedOnDisk(allInputs, () => encode(prepare()))));
+    cachedImages.get(key) ??
+    withoutWatchdog(() => decodeImage(cachedOnDisk(allInputs, () => encodeImage(prepare()))));
   // The most recently used image is last.
   cachedImages.delete(key);
   cachedImages.set(key, image);
@@ -151,11 +152,13 @@ export function cachedImage(
   return image;
 }
 
-function encode(image: FileImage): string {
+/** Compresses an image for the disk. */
+export function encodeImage(image: FileImage): Uint8Array {
   const entries = [...image.entries].map(([path, entry]) => [path, { ...entry, contents: image.read(path) }]);
-  return deflateSync(serialize(entries), { level: 1 }).toString('base64');
+  return deflateSync(serialize(entries), { level: 1 });
 }
 
-function decode(text: string): FileImage {
-  return new FileImage(deserialize(inflateSync(Buffer.from(text, 'base64'))) as [string, ImageEntry][]);
+/** Reverses `encodeImage`. */
+export function decodeImage(bytes: Uint8Array): FileImage {
+  return new FileImage(deserialize(inflateSync(bytes)) as [string, ImageEntry][]);
 }

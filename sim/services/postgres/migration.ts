@@ -2,20 +2,25 @@
  * Runs the user's migration program as a step of the setup, in a run of its own that has only the server and
  * the program, and no faults.
  *
- * Its result depends on the files that it reads, and those are known only afterwards. So the image is kept
- * with the state of each real file and directory that the program looked up, and is used while they are
- * unchanged. It is kept only in this thread, because installed packages are not among them.
+ * The image is kept, in this thread and on the disk, until something that the program read changes
+ * (cached_run.ts). Only the Node runtime records that, so the image of another program stays in this thread.
  */
-import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
+import { withoutWatchdog } from '../../run/machines/process.ts';
 import { openRun, type Run } from '../../run/run.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
+import {
+  cachedRun,
+  hasSameFiles,
+  type RecordedResult,
+  recordInputs,
+} from '../../runtimes/node/cached_run.ts';
 import { contentHash } from '../../runtimes/node/disk_cache.ts';
-import { realPathsUsedOn } from '../../runtimes/node/files.ts';
+import { isNodeService } from '../../runtimes/node/node.ts';
 import { retireWorker } from '../../runtimes/node/session.ts';
-import { captureImage, type FileImage } from '../../runtimes/posix/posix.ts';
+import { decodeImage, encodeImage } from '../../runtimes/posix/file_image.ts';
+import { captureImage, type FileImage, loadEngine } from '../../runtimes/posix/posix.ts';
 import { deterministic } from '../../world/guard.ts';
 import { Cluster } from './cluster.ts';
 import { privateSettings, type ServerOptions } from './server.ts';
@@ -27,12 +32,7 @@ export interface PreparedImage {
   load(): FileImage;
 }
 
-interface Migrated {
-  readonly image: FileImage;
-  readonly hash: string;
-  /** The fingerprints of what the program read, by real path. */
-  readonly inputs: ReadonlyMap<string, string>;
-}
+type Migrated = RecordedResult<PreparedImage>;
 
 const durationSeconds = 300;
 const dayNs = 86_400 * nsPerSecond;
@@ -50,21 +50,29 @@ export function migrate(
 ): PreparedImage {
   const key = [...before.key, JSON.stringify([name, program.kind, program.options])];
   const id = contentHash(JSON.stringify(key));
-  let result = migrated.get(id);
-  if (result !== undefined && [...result.inputs].some(([path, known]) => fingerprintOf(path) !== known)) {
-    // The worker thread has the old text of the program's modules.
+  let known = migrated.get(id);
+  if (known !== undefined && !hasSameFiles(known)) {
+    // The worker thread has the old text of the modules, which the other programs may share.
     retireWorker();
-    result = undefined;
+    known = undefined;
   }
-  result ??= runProgram(name, options, before.load(), program);
+  known ??= withoutWatchdog(() => {
+    const run = (): Uint8Array => encodeImage(runProgram(name, options, before.load(), program));
+    const { result, inputs } = isNodeService(program)
+      ? cachedRun([loadEngine('postgres').hash, ...key], run)
+      : recordInputs(run);
+    // If a later step is cached, nothing needs this image.
+    let image: FileImage | undefined;
+    const load = (): FileImage => (image ??= decodeImage(result));
+    return { inputs, result: { key: [...key, contentHash(result)], load } };
+  });
   // Without its options, one program could be mistaken for another.
-  if (program.options !== undefined) migrated.set(id, result);
+  if (program.options !== undefined) migrated.set(id, known);
   for (const old of [...migrated.keys()].slice(0, -imagesMax)) migrated.delete(old);
-  const { image, hash } = result;
-  return { key: [...key, hash], load: () => image };
+  return known.result;
 }
 
-function runProgram(name: string, options: ServerOptions, image: FileImage, program: AnyService): Migrated {
+function runProgram(name: string, options: ServerOptions, image: FileImage, program: AnyService): FileImage {
   const server: Service<Cluster> = {
     kind: 'postgres',
     members: 1,
@@ -92,7 +100,7 @@ function runProgram(name: string, options: ServerOptions, image: FileImage, prog
   }
 }
 
-function runToExit(run: Run, name: string, machine: string): Migrated {
+function runToExit(run: Run, name: string, machine: string): FileImage {
   const { world } = run;
   const { primary } = run.state.services[name] as Cluster;
   for (const each of run.machines) each.clock.step(-dayNs);
@@ -111,15 +119,7 @@ function runToExit(run: Run, name: string, machine: string): Migrated {
   const { spawned } = primary;
   spawned.machine.terminate(-1);
   world.run(world.scheduler.nowNs + dayNs, () => !spawned.isUp);
-  const image = captureImage(spawned.machine, '/data');
-  const hash = createHash('sha256');
-  for (const path of image.entries.keys()) hash.update(path).update(image.read(path));
-  const paths = run.disks.flatMap(realPathsUsedOn);
-  return {
-    image,
-    hash: hash.digest('hex'),
-    inputs: new Map(paths.map((path) => [path, fingerprintOf(path)])),
-  };
+  return captureImage(spawned.machine, '/data');
 }
 
 /** Returns the program's uncaught error with its line, or else its last output. */
@@ -139,10 +139,4 @@ function reasonsOf({ world }: Run, machine: string): string[] {
     ...(errors.length > 0 ? errors : lines.filter((line) => !/^\s+at /.test(line)).slice(-linesShown)),
     ...(serverError === undefined ? [] : [serverError.text]),
   ].map((line) => `  ${line}`);
-}
-
-function fingerprintOf(path: string): string {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats === undefined) return 'absent';
-  return stats.isDirectory() ? JSON.stringify(readdirSync(path)) : contentHash(readFileSync(path));
 }

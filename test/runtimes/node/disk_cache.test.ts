@@ -1,7 +1,25 @@
-import { readdirSync, utimesSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  copyFileSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
-import { pruneCache } from '../../../sim/runtimes/node/disk_cache.ts';
+import { pathToFileURL } from 'node:url';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import {
+  cachedOnDisk,
+  codeHashOf,
+  entryPathOf,
+  pruneCache,
+  readEntry,
+  writeEntry,
+} from '../../../sim/runtimes/node/disk_cache.ts';
 import { project } from './project.ts';
 
 it('the cache drops old entries, then the oldest beyond its size, and no other file', () => {
@@ -22,4 +40,64 @@ it('the cache drops old entries, then the oldest beyond its size, and no other f
       .join('')
   );
   expect([keptWithin(1000), keptWithin(25)]).toEqual(['abcn', 'abn']);
+});
+
+describe('an entry', () => {
+  const bytes = Buffer.from('the result');
+  const entryIn = (folder: string, digit = 'a'): string => join(folder, 'cache', digit.repeat(64));
+
+  it('is missing if it was cut short, changed or copied from another name', () => {
+    const folder = project({});
+    const file = entryIn(folder);
+    writeEntry(file, bytes);
+    expect(readEntry(file)).toEqual(bytes);
+    const whole = readFileSync(file);
+    copyFileSync(file, entryIn(folder, 'b'));
+    expect(readEntry(entryIn(folder, 'b'))).toBeUndefined();
+    for (let at = 0; at < whole.length; at++)
+      for (const damaged of [whole.subarray(0, at), whole.map((byte, i) => (i === at ? byte ^ 1 : byte))]) {
+        writeFileSync(file, damaged);
+        expect(readEntry(file)).toBeUndefined();
+      }
+  });
+
+  it('is computed again if it is damaged', () => {
+    const inputs = [randomUUID()];
+    let computations = 0;
+    const get = (): number => cachedOnDisk(inputs, () => ++computations);
+    expect([get(), get()]).toEqual([1, 1]);
+    truncateSync(entryPathOf(inputs) as string, 33);
+    expect([get(), get()]).toEqual([2, 2]);
+  });
+
+  it('is replaced in one step, so a reader that has opened it gets all the old bytes', () => {
+    const file = entryIn(project({}));
+    writeEntry(file, bytes);
+    const [whole, descriptor] = [readFileSync(file), openSync(file, 'r')];
+    onTestFinished(() => closeSync(descriptor));
+    writeEntry(file, Buffer.from('another result'));
+    expect(readFileSync(descriptor)).toEqual(whole);
+  });
+
+  it('leaves no file and throws no error if it cannot be written', () => {
+    const folder = project({ [`cache/${'a'.repeat(64)}/obstacle`]: '' });
+    writeEntry(entryIn(folder), bytes);
+    writeEntry(entryIn(join(folder, 'package.json')), bytes);
+    expect(readdirSync(join(folder, 'cache'))).toEqual(['a'.repeat(64)]);
+  });
+
+  it('cleans up the cache if it is large', () => {
+    const folder = project({});
+    writeEntry(entryIn(folder), bytes);
+    utimesSync(entryIn(folder), 0, 0);
+    writeEntry(entryIn(folder, 'b'), new Uint8Array(2 ** 20));
+    expect(readdirSync(join(folder, 'cache'))).toEqual(['b'.repeat(64)]);
+  });
+});
+
+it("the hash of detcd's code covers each chunk and package.json, but not the directory", () => {
+  const hashOf = (files: Record<string, string>): string =>
+    codeHashOf(pathToFileURL(`${project({ 'dist/program/parts/a.js': '1', ...files })}/`));
+  const hashes = [{}, {}, { 'dist/program/parts/a.js': '2' }, { 'package.json': '{ }' }].map(hashOf);
+  expect(hashes.map((hash) => hashes.indexOf(hash))).toEqual([0, 0, 2, 3]);
 });

@@ -13,6 +13,7 @@ import type * as Swc from '@swc/wasm';
 import { getTsconfig, type TsConfigJson, type TsConfigResult } from 'get-tsconfig';
 import { packageRoot } from '../../../../core/host/package_root.ts';
 import { cachedOnDisk } from '../disk_cache.ts';
+import { tracked } from '../host_inputs.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
 import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
@@ -61,9 +62,9 @@ export function needsSwc(filename: string): boolean {
 }
 
 /** Returns the tsconfig.json that applies to a real file. */
-export function tsconfigOf(realPath: string): TsConfigResult | null {
-  return getTsconfig(realPath, 'tsconfig.json', tsconfigs);
-}
+export const tsconfigOf = tracked('tsconfig', (realPath: string): TsConfigResult | null =>
+  getTsconfig(realPath, 'tsconfig.json', tsconfigs),
+);
 
 /** Returns the name under which V8 knows a module's code. */
 export function scriptNameOf({ filename, realPath }: Pick<Source, 'filename' | 'realPath'>): string {

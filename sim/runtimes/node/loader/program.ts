@@ -10,6 +10,7 @@ import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.t
 import { Mounts, packageOf } from '../files.ts';
 import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
+import { tracked } from '../host_inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, reachLanguageCore } from '../isolation.ts';
 import { compileModule } from './compile.ts';
@@ -170,9 +171,11 @@ export function checkProgram(program: string, { replace = {}, files = {} }: Prog
 /** The globals that undici implements. Node's own copy would share connection pools and timers. */
 const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
 
+const findUndici = tracked('undici', () => requireReal.resolve('undici/index-fetch.js'));
+
 function undiciOf(process: NodeProcess): Readonly<Record<string, unknown>> {
   const loader = loaderOf(process);
-  const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
+  const filename = loader.mounts.simulatedPathOf(findUndici());
   return loader.Module._load(filename) as Record<string, unknown>;
 }
 

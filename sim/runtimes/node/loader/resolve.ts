@@ -6,13 +6,13 @@
  * own resolvers do that for packages. One system call then checks that the machine has not replaced or
  * removed the file, except in `node_modules`. Only if that fails is the machine's filesystem searched.
  */
-import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
 import { isBuiltin } from '../builtins.ts';
 import type { Mounts } from '../files.ts';
+import { hostFiles, tracked } from '../host_inputs.ts';
 import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { needsSwc, type Source, tsconfigOf } from './compile.ts';
@@ -56,14 +56,10 @@ const realResolutions = new Map<string, string | null>();
 const realDisk: FileView = {
   kindOf: (path) =>
     memoized(realKinds, path, () => {
-      try {
-        const stats = statSync(path, { throwIfNoEntry: false });
-        return stats === undefined ? null : stats.isDirectory() ? 'directory' : 'file';
-      } catch {
-        return null;
-      }
+      const entry = hostFiles.entry(path);
+      return entry === null ? null : entry.isDirectory ? 'directory' : 'file';
     }),
-  read: (path) => memoized(realTexts, path, () => withoutBom(readFileSync(path, 'utf8'))),
+  read: (path) => memoized(realTexts, path, () => withoutBom(hostFiles.text(path))),
   join,
 };
 
@@ -110,7 +106,7 @@ export function nodeModulePaths(folder: string): string[] {
 }
 
 /** Resolves a package with Node's resolvers. Returns null if it is not installed. */
-function resolvePackage(request: string, from: string, kind: RequestKind): string | null {
+const resolvePackage = tracked('package', (request: string, from: string, kind: RequestKind) => {
   const resolvers = [
     () => createRequire(from).resolve(request),
     () => {
@@ -130,12 +126,12 @@ function resolvePackage(request: string, from: string, kind: RequestKind): strin
     }
   if (failure !== undefined) throw failure as Error;
   return null;
-}
+});
 
 function resolveOnRealDisk(request: string, from: string, kind: RequestKind, extensions: readonly string[]) {
   const find = (path: string): string | null => {
     const found = probe(realDisk, path, extensions);
-    return found === null ? null : realpathSync(found);
+    return found === null ? null : hostFiles.realPath(found);
   };
   if (isRelative(request) || isAbsolute(request))
     return find(absolute(dirname(from), request) + (/(?:^|\/)\.{0,2}$/.test(request) ? '/' : ''));

@@ -14,6 +14,7 @@ import { Channel } from '../channel.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
+import { InputLog, isUnchanged, recording } from '../host_inputs.ts';
 import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';
 import {
@@ -52,6 +53,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
   const processes = new Map<number, NodeProcess>();
   const heartbeat = channel.heartbeat.bind(channel);
   const { open, url, waitForDebugger } = inspector;
+  const inputLog = (recording.log = new InputLog());
   function* release(ids: readonly number[]): Generator<Turn, void> {
     for (const id of ids) {
       const process = processes.get(id);
@@ -64,6 +66,8 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
   }
   return {
     compile: (file, options) => outsideProcesses(() => checkProgram(file, options)),
+    hostInputs: () => outsideProcesses(() => inputLog.inputs()),
+    areUnchanged: (inputs) => outsideProcesses(() => inputs.every(isUnchanged)),
     openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
     turn(id, clocks, event) {
