@@ -5,6 +5,7 @@
  * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major
  * GC, so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
+import { versions } from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
@@ -71,14 +72,23 @@ const unwindBufferBytes = 4 * 2 ** 20;
 const reusedBytesMax = 512 * 2 ** 20;
 
 /**
+ * From V8 13 (Node 24) on, dynamic tiering is not a setting of the module. The module still keeps its first
+ * budget: how much a function must run before it is optimized.
+ */
+const [baselineFlags, usualFlags] =
+  Number.parseInt(versions.v8) < 13
+    ? ['--no-wasm-tier-up --no-wasm-dynamic-tiering', '--wasm-dynamic-tiering']
+    : ['--wasm-tiering-budget=2000000000', '--wasm-tiering-budget=13000000'];
+
+/**
  * Compiles a module with V8's baseline compiler only. Optimizing Postgres takes about 10 s of CPU time, and
- * makes it no faster. The flags affect only speed. A module keeps the setting of dynamic tiering that it was
- * created with, so other modules are optimized as usual.
+ * makes it no faster. The flags affect only speed. A module keeps the setting that it was created with, so
+ * other modules are optimized as usual.
  */
 export function compile(bytes: Uint8Array): Instantiate {
-  setFlagsFromString('--no-wasm-tier-up --no-wasm-dynamic-tiering');
+  setFlagsFromString(baselineFlags);
   const module = new wasm.Module(bytes);
-  setFlagsFromString('--wasm-dynamic-tiering');
+  setFlagsFromString(usualFlags);
   return (resolve) => {
     const imports: Record<string, Record<string, Import>> = {};
     for (const { module: group, name } of wasm.Module.imports(module))
