@@ -57,6 +57,8 @@ const bundled = [
   'marked',
   'seedrandom',
   'sorted-btree',
+  // As a package, it is about 100 modules, and loading them takes a fifth of the time of importing detcd.
+  'zod',
   // These packages implement gRPC reflection. They are bundled because protobufjs has an install script,
   // which detcd's dependencies must not have.
   '@grpc/proto-loader',
@@ -96,6 +98,18 @@ function toBuffer(value, encoding) {
 }`,
       map: null,
     }),
+  },
+};
+
+/**
+ * zod exports its messages in 50 languages, and detcd uses only the default.
+ * @type {Plugin}
+ */
+const zodWithoutLocales = {
+  name: 'zod-without-locales',
+  load: {
+    filter: { id: /node_modules[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ },
+    handler: () => 'export {};',
   },
 };
 
@@ -190,7 +204,14 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
   return {
     root,
     publicDir: false,
-    plugins: [sharedHiddenClasses, hpackBuffers, requireOnlyInNode, mapsWithoutSources, ...plugins],
+    plugins: [
+      sharedHiddenClasses,
+      hpackBuffers,
+      zodWithoutLocales,
+      requireOnlyInNode,
+      mapsWithoutSources,
+      ...plugins,
+    ],
     ssr: { noExternal: bundled },
     build: {
       ssr: true,
@@ -232,6 +253,9 @@ const groups = [
   { name: 'format_values', test: /\/sim\/base\/format_values/, priority: 2 },
   { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
   { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
+  { name: 'zod', test: /node_modules[\\/]zod[\\/]/, priority: 2 },
+  // The watchdog's thread needs nothing else of the simulator.
+  { name: 'open_call', test: /\/sim\/world\/open_call/, priority: 2 },
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
