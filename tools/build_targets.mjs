@@ -13,7 +13,10 @@ import { bin, fail, install, requireNode, root, run, shell } from './setup.mjs';
 
 const simulator = ['core', 'sim', 'scenarios'];
 const programConfig = 'tools/program.vite.config.mjs';
-const program = { sources: [...simulator, 'cli', programConfig], outputs: ['dist/program'] };
+const program = {
+  sources: [...simulator, 'cli', programConfig, 'tools/cached_chunks.mjs'],
+  outputs: ['dist/program'],
+};
 const viewerConfig = 'viz/vite.config.ts';
 
 /**

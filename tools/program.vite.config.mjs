@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build, defineConfig } from 'vite';
+import { cachedChunks } from './cached_chunks.mjs';
 
 /** @import { Plugin, PluginOption, Rolldown, UserConfig } from 'vite' */
 
@@ -17,6 +18,7 @@ const program = {
   main: at('cli/main.ts'),
   pool_thread: at('sim/api/pool_thread.ts'),
   watchdog_thread: at('sim/watchdog/watchdog_thread.ts'),
+  chunk_loader: at('sim/api/chunk_loader.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
@@ -273,11 +275,18 @@ const groups = [
 const programThread = (mode) => ({
   name: 'program-thread',
   async closeBundle() {
-    const input = { program_thread: at('sim/api/program_thread.ts') };
-    const config = configOf({ input, chunks: 'program_thread', groups: [], mode });
+    const input = {
+      program_thread: at('sim/api/program_thread.ts'),
+      'program_thread/chunk_loader': program.chunk_loader,
+    };
+    const plugins = [cachedChunks(() => './chunk_loader.js')];
+    const config = configOf({ input, chunks: 'program_thread', groups: [], plugins, mode });
     await build({ ...config, configFile: false, logLevel: 'warn' });
   },
 });
+
+/** A script cannot call `import()`. The program's thread never does, but other threads load users' files. */
+const mainChunks = cachedChunks((script, code) => (/[^.\w]import\(/.test(code) ? null : `#chunk/${script}`));
 
 export default defineConfig(({ mode }) =>
   mode === 'bench'
@@ -285,7 +294,7 @@ export default defineConfig(({ mode }) =>
     : configOf({
         input: program,
         groups,
-        plugins: [copiedAssets, programThread(mode), mode !== 'quick' && listedScenarios],
+        plugins: [copiedAssets, mainChunks, programThread(mode), mode !== 'quick' && listedScenarios],
         mode,
       }),
 );

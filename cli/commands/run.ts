@@ -23,6 +23,7 @@ import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { Progress, styleFor } from '../../sim/report/format.ts';
 import { failureReason } from '../../sim/files/errors.ts';
+import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
@@ -96,6 +97,7 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
       reproduce,
     });
   else for (const line of formatFooter(null, written)) print(line);
+  saveCodeCache();
   return runExitCode(verdict);
 }
 

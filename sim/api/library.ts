@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader } from '../load/loader.ts';
+import { saveCodeCache } from '../runtimes/node/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
@@ -328,6 +329,7 @@ function resultOf<More extends object>(
   more: More,
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
+  saveCodeCache();
   const { verdict, faultSchedule, summary, digest, warnings = [] } = file.info;
   const { passed, violations, checks } = verdict;
   let saved: RunFile | undefined;

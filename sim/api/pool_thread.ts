@@ -5,6 +5,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../load/loader.ts';
+import { saveCodeCache } from '../runtimes/node/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { tryCandidate } from '../search/candidates.ts';
 import type { SwarmResult } from '../search/swarm.ts';
@@ -45,4 +46,5 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
   }
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);
+  saveCodeCache();
 });

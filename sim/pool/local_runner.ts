@@ -1,4 +1,5 @@
 /** Runs the seeds of a `simTest` in the test's own thread, and confirms each failure by repeating it. */
+import { saveCodeCache } from '../runtimes/node/code_cache.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
@@ -60,6 +61,7 @@ export class LocalRunner {
     const run = this.runChecked(request);
     const failure = { ...run, request, search };
     const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
+    saveCodeCache();
     if (run.problem !== null) {
       const broken = { scenario: scenario.name, seed, canary: false };
       const id = run.file === null ? 'run/no-exception' : 'run/deterministic';

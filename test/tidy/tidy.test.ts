@@ -302,6 +302,14 @@ describe('bundling', () => {
   const isStatement = (code: string, at: number): boolean =>
     /[;{}]\s*$/.test(code.slice(Math.max(0, at - 200), at));
 
+  it('no export can be reassigned, because a cached chunk copies its imports once', () => {
+    const wrong = all.filter(
+      (source) =>
+        isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/') && /^export (?:let|var) /m.test(source.text),
+    );
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
+  });
+
   it('no pure call is used only for its exception, because a bundler may drop it', () => {
     const wrong = all
       .filter((source) => isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'fleet/', 'viz/'))

@@ -1,16 +1,17 @@
 /** The rewrites that tools/program.vite.config.mjs applies to the bundled code. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseAst, Visitor } from 'vite';
 import { expect, it } from 'vitest';
 import { root } from '../tidy/sources.ts';
 
 const library = join(root, 'dist/program/library.js');
+const libraryScript = join(root, 'dist/program/library.cjs');
 
 it('an object that starts with a spread and has more properties spreads null first', () => {
-  const code = readFileSync(library, 'utf8');
+  const code = readFileSync(libraryScript, 'utf8');
   const firstSpreads: string[] = [];
   new Visitor({
     ObjectExpression({ properties: [first, second] }) {
@@ -24,7 +25,7 @@ it('an object that starts with a spread and has more properties spreads null fir
 });
 
 it('source maps have an empty text for each source', () => {
-  const { sources, sourcesContent } = JSON.parse(readFileSync(`${library}.map`, 'utf8'));
+  const { sources, sourcesContent } = JSON.parse(readFileSync(`${libraryScript}.map`, 'utf8'));
   expect(sources).toContain('sim/api/library.ts');
   expect(sourcesContent).toEqual(sources.map(() => ''));
 });
@@ -33,4 +34,16 @@ it('bundled packages use nothing that Node has deprecated', () => {
   const load = `await import(${JSON.stringify(pathToFileURL(library))})`;
   const args = ['--throw-deprecation', '--input-type=module', '--eval', load];
   expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
+});
+
+it("the watchdog's thread does not load the simulator", () => {
+  const files = new Set([join(root, 'dist/program/watchdog_thread.js')]);
+  for (const file of files)
+    for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(/^import .*"(\.[^"]+)";$/gm))
+      files.add(join(file, '..', path));
+  expect([...files].map((file) => basename(file))).toEqual([
+    'watchdog_thread.js',
+    'watchdog_table.js',
+    'open_call.js',
+  ]);
 });

@@ -23,9 +23,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
+import { setV8Flags } from '../node/code_cache.ts';
 import { cacheFolder, contentHash } from '../node/disk_cache.ts';
 import { withLock } from './lock.ts';
 import { dependencyFiles, type GoPackage, type Overlay, packageOverlay, standardOverlay } from './overlay.ts';
@@ -97,7 +97,7 @@ function load(program: string): GoBuild {
     const overlay = standardOverlay(toolchain);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
     const bytes = readFileSync(findOrCompile(program, local, overlay, toolchain, scratch));
-    setFlagsFromString(`--wasm-tiering-budget=${tieringBudget}`);
+    setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
     return {
       program,
       hash: contentHash(bytes).slice(0, 16),

@@ -340,10 +340,14 @@ export function asError(thrown: unknown): Error {
 let running: NodeProcess | null = null;
 let hadActivity = false;
 let realWorkCount = 0;
-/** Sends a heartbeat to the simulation's thread, to show that this worker thread is not stuck. */
-export let sendHeartbeat: (isSlow?: boolean) => void = () => undefined;
+let heartbeat: (isSlow?: boolean) => void = () => undefined;
 let resumeTurn: (() => void) | null = null;
 const { setImmediate: nextRound } = timers;
+
+/** Sends a heartbeat to the simulation's thread, to show that this worker thread is not stuck. */
+export function sendHeartbeat(isSlow?: boolean): void {
+  heartbeat(isSlow);
+}
 
 /** Returns the simulated process whose code is running now, or null if there is none. */
 export function currentOrNone(): NodeProcess | null {
@@ -411,7 +415,7 @@ export function takeTurns<Result>(
   turns: Generator<Turn, Result>,
   onTurn: typeof sendHeartbeat,
 ): Promise<Result> {
-  sendHeartbeat = onTurn;
+  heartbeat = onTurn;
   return new Promise((resolve, reject) => {
     let idleCount = 0;
     const round = (): void => {

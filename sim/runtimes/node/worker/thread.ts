@@ -11,6 +11,7 @@ import { installAtomics } from '../children/atomics.ts';
 import { installChildProcesses } from '../children/child_process.ts';
 import { installWorkerThreads } from '../children/worker_threads.ts';
 import { Channel } from '../channel.ts';
+import { saveCodeCache } from '../code_cache.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
@@ -90,6 +91,7 @@ function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions
         heartbeat,
       );
       restoreSharedObjects();
+      outsideProcesses(saveCodeCache);
       // Close the inspector. Otherwise Node would silently wait for the debugger to detach.
       if (url() !== undefined) inspector.close();
     },

@@ -1,0 +1,64 @@
+/** V8's code cache for the bundle: sim/runtimes/node/code_cache.ts and tools/cached_chunks.mjs. */
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, it } from 'vitest';
+import { evaluateChunk, saveCodeCache } from '../../../sim/runtimes/node/code_cache.ts';
+import { writeEntry } from '../../../sim/runtimes/node/disk_cache.ts';
+import { itLong } from '../../runs.ts';
+import { project } from './project.ts';
+
+/** Returns a function that runs a Node program in a new process, and the entries of its own cache. */
+function cachingProject() {
+  const folder = project({
+    'app.cjs': '',
+    'main.mjs': `import { node, run } from 'detcd';
+      console.log(run({ machines: { app: node('./app.cjs') }, nemesis: { faults: [] } }).digest);`,
+  });
+  const cache = join(folder, 'cache');
+  const run = (more: NodeJS.ProcessEnv = {}): string => {
+    const env = { PATH: process.env['PATH'], DETCD_CACHE_DIR: cache, ...more };
+    return execFileSync(process.execPath, ['main.mjs'], { cwd: folder, env, encoding: 'utf8' });
+  };
+  const entries = () =>
+    (existsSync(cache) ? readdirSync(cache) : []).map((name) => {
+      const path = join(cache, name);
+      return { path, writtenMs: statSync(path).mtimeMs };
+    });
+  return { folder, run, entries };
+}
+
+it("a second process accepts the first one's code, for the library and for the program's thread", () => {
+  const { run, entries } = cachingProject();
+  const digest = run();
+  const written = entries();
+  for (const functionName of ['runScenario', 'serveTurns'])
+    expect(written.some(({ path }) => readFileSync(path).includes(functionName))).toBe(true);
+  expect([run(), entries()]).toEqual([digest, written]);
+});
+
+itLong('code that V8 rejects is replaced', () => {
+  const { run, entries } = cachingProject();
+  const digest = run();
+  for (const { path } of entries()) writeEntry(path, new Uint8Array(100));
+  expect(run()).toBe(digest);
+  expect(entries().filter(({ path }) => statSync(path).size < 1000)).toEqual([]);
+});
+
+itLong("the cache is off under Node's coverage, or if Node's compile cache is disabled", () => {
+  const { folder, run, entries } = cachingProject();
+  expect(run({ NODE_V8_COVERAGE: join(folder, 'coverage') })).toBe(run({ NODE_DISABLE_COMPILE_CACHE: '1' }));
+  expect(entries()).toEqual([]);
+});
+
+it('an edit that keeps the length of a chunk takes effect, although V8 compares only the length', () => {
+  const folder = project({});
+  const results = [1, 2].map((n) => {
+    writeFileSync(join(folder, 'chunk.cjs'), `module.exports = (function (url, a) { return [a + ${n}]; });`);
+    const [result] = evaluateChunk(pathToFileURL(join(folder, 'chunk.js')).href, 10);
+    saveCodeCache();
+    return result;
+  });
+  expect(results).toEqual([11, 12]);
+});
