@@ -182,6 +182,11 @@ export class EtcdProcess {
     return etcdctl(`--endpoints=${this.url}`, ...args);
   }
 
+  /** Pauses or resumes etcd. */
+  signal(name: 'SIGSTOP' | 'SIGCONT'): void {
+    this.child.kill(name);
+  }
+
   /** Sends the signal and waits for etcd to exit, so that its files no longer change. Idempotent. */
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     if (this.isRunning) {

@@ -305,7 +305,7 @@ describe('bundling', () => {
   it('no export can be reassigned, because a cached chunk copies its imports once', () => {
     const wrong = all.filter(
       (source) =>
-        isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/') && /^export (?:let|var) /m.test(source.text),
+        isUnder(source, 'core/', 'sim/', 'scenarios/', 'cli/') && /^export (?:let|var) /m.test(source.code),
     );
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
