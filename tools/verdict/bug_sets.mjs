@@ -2,7 +2,16 @@
 // and returns the CPU seconds to its first failure, or null if it misses the bug. Startup counts, because
 // users wait for it.
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { fail, root } from '../setup.mjs';
@@ -46,7 +55,9 @@ async function buildMutant(checkout, name) {
   for (const part of ['bin', 'cli', 'core', 'scenarios', 'sim', 'package.json', 'tsconfig.base.json'])
     cpSync(join(checkout, part), join(copy, part), { recursive: true });
   const config = 'tools/program.vite.config.mjs';
-  cpSync(join(checkout, config), join(copy, config));
+  // The scripts that the configuration imports differ between commits.
+  for (const script of readdirSync(join(checkout, 'tools')).filter((each) => each.endsWith('.mjs')))
+    cpSync(join(checkout, 'tools', script), join(copy, 'tools', script));
   mkdirSync(join(copy, 'dist'));
   for (const part of ['node_modules', 'dist/cli'])
     symlinkSync(join(checkout, part), join(copy, part), 'junction');

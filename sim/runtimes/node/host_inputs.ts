@@ -73,7 +73,7 @@ export function tracked<Args extends string[], Result>(
   };
 }
 
-/** Repeats a read, and returns whether its result is the same. This thread must have its `tracked` function. */
+/** Repeats a read, and returns whether its result is the same. This thread must have that function. */
 export function isUnchanged([[name = '', ...args], hash]: HostInput): boolean {
   let result: unknown;
   try {

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
+import type { RunState } from '../../../sim/run/scenario/scenario.ts';
 import { cachedRun, hasSameFiles } from '../../../sim/runtimes/node/cached_run.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { retireWorker, sessionOf } from '../../../sim/runtimes/node/session.ts';
@@ -24,7 +25,7 @@ function cachedProgram(files: Files, entry = 'main.mjs') {
       {
         machines: { app: node(join(folder, entry), { restart: 'never' }) },
         nemesis: { faults: [] },
-        check: ({ logs }) =>
+        check: ({ logs }: RunState) =>
           void (output = logs()
             .map(({ text }) => text)
             .join()),
