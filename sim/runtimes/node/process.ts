@@ -451,7 +451,6 @@ export function installTurns(): void {
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
   thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));
   thread.removeAllListeners('warning');
-  thread.setSourceMapsEnabled(true);
 }
 
 // --- Helpers for replacing Node's APIs

@@ -3,6 +3,7 @@
  * them at a time.
  */
 import inspector from 'node:inspector';
+import thread from 'node:process';
 import { workerData } from 'node:worker_threads';
 import { type GrpcDescriber, installCalls } from '../calls.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
@@ -169,6 +170,8 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
         }),
       ),
   });
+  // Any earlier, Node would parse detcd's own maps, and the code cache would be off.
+  thread.setSourceMapsEnabled(true);
   installDeterministicApis();
   installProcessObject();
   installCalls(extensions.describeGrpc);
