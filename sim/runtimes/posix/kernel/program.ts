@@ -73,7 +73,7 @@ const reusedBytesMax = 512 * 2 ** 20;
 
 /**
  * From V8 13 (Node 24) on, dynamic tiering is not a setting of the module. The module still keeps its first
- * budget: how much a function must run before it is optimized.
+ * budget: how much a function must run before it is optimized. The largest one stops nearly all functions.
  */
 const [baselineFlags, usualFlags] =
   Number.parseInt(versions.v8) < 13
