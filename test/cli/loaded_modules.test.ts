@@ -43,6 +43,10 @@ it('a swarm does not load what only `detcd check` needs', () => {
   expect(loadedBy('program', 'pool_thread.js')).not.toContain('parts/history_file.js');
 });
 
+it("the watchdog's thread does not load the simulator", () => {
+  expect(loadedBy('program', 'watchdog_thread.js')).not.toContain('parts/simulator.js');
+});
+
 itLong('starts with a compile cache, and without one if it is disabled or cannot be written', () => {
   // Make the compile cache unwritable, by pointing it at a file instead of a directory.
   const without = { ...env, NODE_COMPILE_CACHE: bin };

@@ -1,7 +1,7 @@
 /** The rewrites that tools/program.vite.config.mjs applies to the bundled code. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseAst, Visitor } from 'vite';
 import { expect, it } from 'vitest';
@@ -34,16 +34,4 @@ it('bundled packages use nothing that Node has deprecated', () => {
   const load = `await import(${JSON.stringify(pathToFileURL(library))})`;
   const args = ['--throw-deprecation', '--input-type=module', '--eval', load];
   expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
-});
-
-it("the watchdog's thread does not load the simulator", () => {
-  const files = new Set([join(root, 'dist/program/watchdog_thread.js')]);
-  for (const file of files)
-    for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(/^import .*"(\.[^"]+)";$/gm))
-      files.add(join(file, '..', path));
-  expect([...files].map((file) => basename(file))).toEqual([
-    'watchdog_thread.js',
-    'watchdog_table.js',
-    'open_call.js',
-  ]);
 });
